@@ -96,6 +96,21 @@ type listed struct {
 	Image string `json:"image"`
 }
 
+// successors maps the former names of official extensions to their current names. A factory accepts both, but lists only the current ones.
+var successors = map[string]string{
+	"amdgpu-firmware":                "amdgpu",
+	"gasket":                         "gasket-driver",
+	"i915-ucode":                     "i915",
+	"nonfree-kmod-nvidia":            "nonfree-kmod-nvidia-lts",
+	"nvidia-container-toolkit":       "nvidia-container-toolkit-lts",
+	"nvidia-fabricmanager":           "nvidia-fabric-manager-lts",
+	"nvidia-open-gpu-kernel-modules": "nvidia-open-gpu-kernel-modules-lts",
+	"talos-vmtoolsd":                 "vmtoolsd-guest-agent",
+	"usb-modem":                      "usb-modem-drivers",
+	"v4l-uvc":                        "v4l-uvc-drivers",
+	"xe-guest-utilities":             "xen-guest-agent",
+}
+
 func (f factory) checkNames(ctx context.Context, s Schematic, version string) error {
 	var extensions, overlays []listed
 	if len(s.Extensions()) > 0 {
@@ -104,7 +119,9 @@ func (f factory) checkNames(ctx context.Context, s Schematic, version string) er
 		}
 	}
 	for _, name := range s.Extensions() {
-		if !slices.Contains(extensions, listed{Name: name}) {
+		successor, isRenamed := successors[strings.TrimPrefix(name, officialPrefix)]
+		if !slices.Contains(extensions, listed{Name: name}) &&
+			(!isRenamed || !slices.Contains(extensions, listed{Name: officialPrefix + successor})) {
 			return fmt.Errorf("the Image Factory has no extension %q for Talos %s. Correct installer.extensions", name, version)
 		}
 	}

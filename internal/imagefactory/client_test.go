@@ -18,6 +18,9 @@ import (
 
 const version = "v1.13.9"
 
+// formerName is accepted by a factory, which lists the extension as i915.
+const formerName = "i915-ucode"
+
 func serve(t *testing.T, h http.Handler) string {
 	t.Helper()
 	s := httptest.NewServer(h)
@@ -36,7 +39,7 @@ func TestRegisterPostsOnce(t *testing.T) {
 	c, _ := newClient()
 	overlay := raspberryPi
 	overlay.Options = map[string]string{"configTxtAppend": "dtoverlay=disable-bt\nenable_uart=1", "flag": "true"}
-	s := New([]string{"iscsi-tools", "i915"}, []string{"-console", "console=ttyS0,115200"}, overlay)
+	s := New([]string{"iscsi-tools", formerName}, []string{"-console", "console=ttyS0,115200"}, overlay)
 	var wg sync.WaitGroup
 	for _, v := range []string{version, version, version, "v1.14.1"} {
 		wg.Go(func() {
@@ -63,6 +66,7 @@ func TestRegisterRejectsUnknownNames(t *testing.T) {
 	}{
 		"Extension":    {extensions: []string{"i915", "iscsi"}, version: version, want: `no extension "siderolabs/iscsi" for Talos v1.13.9`},
 		"Organization": {extensions: []string{"other/i915"}, version: version, want: `no extension "other/i915"`},
+		"NoSuccessor":  {extensions: []string{"gasket"}, version: version, want: `no extension "siderolabs/gasket"`},
 		"Overlay":      {overlay: Overlay{Name: "rpi", Image: raspberryPi.Image}, version: version, want: `no overlay "rpi"`},
 		"OverlayImage": {overlay: Overlay{Name: raspberryPi.Name, Image: "a/b"}, version: version, want: `in image "a/b"`},
 		"Version":      {extensions: []string{"i915"}, version: "v1.99.0", want: "Check that it offers this Talos version"},
