@@ -88,6 +88,7 @@ func TestEffects(t *testing.T) {
 		},
 		"KernelArgs":     {after: "machine: {install: {grubUseUKICmdline: false, extraKernelArgs: [quiet]}}", reboot: No, deferred: "machine.install"},
 		"InlineManifest": {after: "cluster: {inlineManifests: [{name: a, contents: b}]}", reboot: No, deferred: "cluster.inlineManifests"},
+		"ProxyDisabled":  {after: "cluster: {proxy: {disabled: true}}", reboot: No, deferred: "cluster.proxy.disabled"},
 		"ProxyMode":      {after: "cluster: {proxy: {mode: ipvs}}", reboot: No, deferred: "cluster.proxy"},
 		"NewVolume":      {after: volume + "10GB}", reboot: No},
 		"ResizedVolume": {
