@@ -2,6 +2,7 @@ package compat
 
 import (
 	"fmt"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/util/version"
 )
@@ -25,6 +26,21 @@ func CheckTalosStep(runs []string, desired string) error {
 		return fmt.Errorf("Talos v%s is running and can only be upgraded by one minor version at a time. %s", oldest, nextMinorAdvice(oldest))
 	}
 	return nil
+}
+
+// oldestBeforeEtcd37 is the first Talos version with etcd 3.6.11, which etcd requires on all members before a rolling upgrade to 3.7.
+const oldestBeforeEtcd37 = "v1.13.1"
+
+// CheckEtcdStep returns an error if an upgrade to the desired Talos version would start with an etcd that is too old for it. It accepts
+// an upgrade that has already started, because the spec cannot return to the earlier minor version.
+func CheckEtcdStep(runs []string, desired string) error {
+	oldest := Oldest(runs)
+	hasStarted := slices.ContainsFunc(runs, func(v string) bool { return Etcd(v) == "3.7" })
+	if Etcd(desired) != "3.7" || hasStarted || !Newer(oldestBeforeEtcd37, oldest) {
+		return nil
+	}
+	return fmt.Errorf("the etcd of Talos %s is too old for an upgrade to the etcd of Talos %s. Set the version to %s or a later 1.13 "+
+		"version first, and continue when all machines run it", oldest, desired, oldestBeforeEtcd37)
 }
 
 // nextMinorAdvice returns instructions for upgrading to the next Talos minor version.

@@ -52,6 +52,24 @@ func TestCheckTalosStep(t *testing.T) {
 	}
 }
 
+func TestCheckEtcdStep(t *testing.T) {
+	for _, tc := range []struct {
+		runs      []string
+		desired   string
+		isRefused bool
+	}{
+		{[]string{"v1.13.0", "v1.13.9"}, "v1.14.1", true},
+		{[]string{"v1.13.1"}, "v1.14.1", false},
+		{[]string{"v1.13.0"}, "v1.13.9", false},
+		{[]string{"v1.13.0", "v1.14.1"}, "v1.14.1", false},
+		{nil, "v1.14.1", false},
+	} {
+		if err := CheckEtcdStep(tc.runs, tc.desired); (err != nil) != tc.isRefused {
+			t.Errorf("CheckEtcdStep(%q, %s) = %v", tc.runs, tc.desired, err)
+		}
+	}
+}
+
 // TestInstallersAcceptEachStep: what is admitted here is not refused by the installer of the new version, when the first machine has its
 // turn.
 func TestInstallersAcceptEachStep(t *testing.T) {

@@ -100,7 +100,9 @@ func checkVersionChange(c *v1alpha1.TalosCluster, to v1alpha1.ClusterVersions, a
 		}
 	}
 	if to.Talos != from.Talos {
-		if err := cmp.Or(compat.CheckTalosStep(running.Talos, to.Talos), compat.CheckTalosUnder(running.Kubernetes, to.Talos)); err != nil {
+		err := cmp.Or(compat.CheckTalosStep(running.Talos, to.Talos), compat.CheckEtcdStep(running.Talos, to.Talos),
+			compat.CheckTalosUnder(running.Kubernetes, to.Talos))
+		if err != nil {
 			return &machineconfig.FieldError{Field: at + ".versions.talos", Value: to.Talos, Problem: err.Error()}
 		}
 	}

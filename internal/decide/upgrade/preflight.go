@@ -18,6 +18,8 @@ type Preflight struct {
 	Machines []facts.Machine
 	// isOnly is true for the only control plane, if the user accepts its downtime.
 	isOnly bool
+	// etcdErr is set if the etcd members are too old for the desired Talos version.
+	etcdErr error
 }
 
 // Findings are the results of the reads for a Preflight.
@@ -37,6 +39,13 @@ func PreflightFor(f facts.Cluster, m facts.Machine, desired Versions, changesSch
 		return Preflight{}, false
 	}
 	p.isOnly = m.IsApprovedControlPlane() && f.ApprovedControlPlanes() == 1 && f.Rollout.AcceptDowntime
+	var members []string
+	for _, server := range f.APIServers() {
+		members = append(members, server.LastVersion)
+	}
+	if talos {
+		p.etcdErr = compat.CheckEtcdStep(members, desired.Talos)
+	}
 	if kubernetes && m.IsApprovedControlPlane() {
 		p.Machines = slices.DeleteFunc(slices.Clone(f.Machines), func(m facts.Machine) bool { return !participates(m) })
 	}
@@ -85,6 +94,9 @@ func (p Preflight) blockedEarlier(found Findings) string {
 	// With one control plane, a second tool cannot reboot another one. The upgrade may also be the repair of its Kubernetes API.
 	if other, known := found.OtherManager.Get(); other != "" || (!known && !p.isOnly) {
 		return cmp.Or(other, found.OtherManager.Why())
+	}
+	if p.etcdErr != nil {
+		return p.etcdErr.Error()
 	}
 	if why := p.missingImages(); why != "" || !p.changesMinor() {
 		return why

@@ -99,6 +99,7 @@ func TestPreflight(t *testing.T) {
 		"Passes":        {func(*input) {}, "", true},
 		"NoUpgrade":     {func(in *input) { unknownManager(in); in.desired.Kubernetes = oldKube }, "", false},
 		"TalosOnly":     {func(in *input) { unknownManager(in); in.desired = Versions{newer, oldKube} }, "cannot tell", false},
+		"OldEtcd":       {func(in *input) { in.desired.Talos, in.facts.Machines[0].LastVersion = newer, "v1.13.0" }, "too old", false},
 		"OtherManager":  {func(in *input) { in.found.OtherManager = facts.Of("Omni") }, "Omni", false},
 		"DowntimeIsOK":  {func(in *input) { unknownManager(in); in.facts.Rollout.AcceptDowntime = true }, "", true},
 		"MissingImages": {func(in *input) { in.facts.Machines[1].Config.Images = "" }, "w-1 has not pulled", false},
