@@ -57,8 +57,10 @@ func TestKubernetesUpgrade(t *testing.T) {
 			order = append(order, x.Name+part)
 		}
 		for _, o := range b.Machines {
-			if o.ControlPlane && machineconfig.APIServerVersion(o.Active) == before && part == " kubelet" {
-				b.Violatedf("the kubelet of %s is newer than the API server of %s", x.Name, o.Name)
+			for _, client := range []string{"kubelet", "kube-controller-manager", "kube-scheduler"} {
+				if machineconfig.APIServerVersion(o.Active) == before && strings.Contains(string(x.Active), client+":"+after) {
+					b.Violatedf("the %s of %s is newer than the API server of %s", client, x.Name, o.Name)
+				}
 			}
 		}
 	}

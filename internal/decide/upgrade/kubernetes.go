@@ -14,7 +14,7 @@ import (
 //
 //  1. Every machine pulls the images (NeedsImages), and the preflight checks pass (Preflight).
 //  2. The control planes get the new API server, as a configuration change.
-//  3. The kubelets follow (NextKubelets).
+//  3. The kubelets, controller managers and schedulers follow (NextKubelets).
 //  4. CoreDNS and kube-proxy are updated (NextManifests).
 
 // NeedsImages reports whether a machine should pull the images of the desired version now. pulled is the version of its last pull.

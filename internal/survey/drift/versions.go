@@ -96,21 +96,19 @@ func (c *comparison) compareKubernetes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	pods, system, err := machineconfig.NextImages(upgraded, c.actual.Active, desired)
+	pods, system, err := machineconfig.NextImages(upgraded, c.actual.Active)
 	if err == nil {
 		c.result.Images = &Images{Pods: pods, System: system}
 	}
 	return err
 }
 
-// upgradedConfig returns the desired configuration with the desired Kubernetes version.
+// upgradedConfig returns the desired configuration with all components at the desired Kubernetes version.
 func (c *comparison) upgradedConfig(ctx context.Context) ([]byte, error) {
-	if !c.result.Config.KeepsKubernetes {
-		return c.result.Desired, nil
-	}
 	in, err := c.runningInput(ctx)
 	if err != nil {
 		return nil, err
 	}
+	in.KubeletVersion = in.KubernetesVersion
 	return c.render(in)
 }

@@ -23,8 +23,8 @@ type Input struct {
 	Endpoint string
 	// KubernetesVersion is the desired Kubernetes version, such as v1.35.4.
 	KubernetesVersion string
-	// KubeletVersion is the newest Kubernetes version that kubelets may run. If it is empty, a configured machine keeps its kubelet version,
-	// and a machine in maintenance mode gets the desired version.
+	// KubeletVersion is the newest Kubernetes version that kubelets, controller managers and schedulers may run. If it is empty, the version
+	// of the running kubelet applies, or the desired version in maintenance mode.
 	KubeletVersion string
 	// TalosVersion is the desired Talos version, such as v1.13.9.
 	TalosVersion string

@@ -71,9 +71,13 @@ func (in *Input) checkVersionStep() error {
 	return nil
 }
 
-// holdKubelet keeps the kubelet on an older version until all API servers run the desired version. It does not do so if the machine's
-// Talos version would reject the older kubelet.
-func (in *Input) holdKubelet(documents []config.Document) error {
+// apiClients are the indexes in components of the kubelet, the controller manager and the scheduler. Each may connect to any API server,
+// and the version skew policy forbids it to be newer than that server.
+var apiClients = []int{0, 2, 3}
+
+// holdAPIClients keeps the apiClients on an older version until all API servers run the desired version. It does not do so if the
+// machine's Talos version would reject the older version.
+func (in *Input) holdAPIClients(documents []config.Document) error {
 	newest := in.KubeletVersion
 	if newest == "" && in.Running != nil {
 		images, err := imagesOf(in.Running)
@@ -82,9 +86,15 @@ func (in *Input) holdKubelet(documents []config.Document) error {
 		}
 		newest = versionOf(images[0])
 	}
-	runs := in.ContractVersion == "" || compat.CheckKubernetes(in.ContractVersion, newest) == nil
-	if image := imageFields(documents)[0]; image != nil && newest != "" && runs && compat.Newer(in.KubernetesVersion, newest) {
-		*image = strings.TrimSuffix(*image, in.KubernetesVersion) + newest
+	isSupported := in.ContractVersion == "" || compat.CheckKubernetes(in.ContractVersion, newest) == nil
+	if !isSupported || !compat.Newer(in.KubernetesVersion, newest) {
+		return nil
+	}
+	images := imageFields(documents)
+	for _, i := range apiClients {
+		if image := images[i]; image != nil && *image != "" {
+			*image = strings.TrimSuffix(*image, in.KubernetesVersion) + newest
+		}
 	}
 	return nil
 }
@@ -107,9 +117,8 @@ func KubeletVersion(data []byte) string {
 	return versionOf(images[0])
 }
 
-// NextImages returns the static pod and kubelet images that a machine needs for a Kubernetes version and does not run yet. It includes
-// the new kubelet image even if the desired configuration still holds the kubelet at an older version.
-func NextImages(desired, running []byte, version string) (pods, kubelet []string, err error) {
+// NextImages returns the static pod and kubelet images of a desired configuration that a machine does not run yet.
+func NextImages(desired, running []byte) (pods, kubelet []string, err error) {
 	to, err := imagesOf(desired)
 	if err != nil {
 		return nil, nil, err
@@ -117,9 +126,6 @@ func NextImages(desired, running []byte, version string) (pods, kubelet []string
 	from, err := imagesOf(running)
 	if err != nil {
 		return nil, nil, err
-	}
-	if held := versionOf(to[0]); held != "" {
-		to[0] = strings.Replace(to[0], ":"+held, ":"+version, 1)
 	}
 	if to[0] != from[0] {
 		kubelet = to[:1]
@@ -210,7 +216,7 @@ func (in *Input) keepNewerImages(c coreconfig.Provider) (coreconfig.Provider, er
 	documents := c.Clone().Documents()
 	for i, image := range imageFields(documents) {
 		runs := versionOf(running[i])
-		back := runs == in.Given && compat.Minor(runs) == compat.Minor(in.KubernetesVersion)
+		back := runs == in.Given && runs != in.KubernetesVersion && compat.Minor(runs) == compat.Minor(in.KubernetesVersion)
 		if image != nil && !back && compat.Newer(runs, versionOf(*image)) {
 			*image = running[i]
 		}

@@ -46,6 +46,26 @@ func TestKubernetesIsNeverDowngraded(t *testing.T) {
 	}
 }
 
+func TestControllersWaitForAllAPIServers(t *testing.T) {
+	const before, after = "v1.34.2", "v1.35.4"
+	older := render(t, func(in *Input) { in.KubernetesVersion = before })
+	for name, tc := range map[string]struct {
+		running       []byte
+		allowed, want string
+	}{
+		"Held":     {older, before, before},
+		"Joining":  {nil, before, before},
+		"Released": {older, after, after},
+		// An earlier release has upgraded them together with the API server.
+		"AlreadyUpgraded": {render(t, nil), before, after},
+	} {
+		images, err := imagesOf(render(t, func(in *Input) { in.Running, in.KubeletVersion, in.Given = tc.running, tc.allowed, after }))
+		if err != nil || versionOf(images[1]) != after || versionOf(images[2]) != tc.want || versionOf(images[3]) != tc.want {
+			t.Errorf("%s: images = %q, error = %v; want the controller manager and the scheduler at %s", name, images, err, tc.want)
+		}
+	}
+}
+
 func TestKubernetesUpgradesOneMinorAtATime(t *testing.T) {
 	running := render(t, func(in *Input) { in.KubernetesVersion = "v1.33.2" })
 	_, err := Render(testInput(t, func(in *Input) { in.Running = running }))

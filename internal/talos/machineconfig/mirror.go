@@ -37,7 +37,7 @@ func (in *Input) retagPatchedImages(generated, patched coreconfig.Provider) (cor
 		}
 		version := ""
 		if defaults[i] != nil {
-			version = versionOf(*defaults[i]) // The kubelet may still be held at an older version.
+			version = versionOf(*defaults[i]) // The component may still be held at an older version.
 		}
 		*image = parts[1] + ":" + cmp.Or(version, in.KubernetesVersion) + parts[3]
 	}

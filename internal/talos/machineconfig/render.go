@@ -129,7 +129,7 @@ func (in *Input) complete(c coreconfig.Provider) (coreconfig.Provider, error) {
 			documents = append(documents, d)
 		}
 	}
-	if err := in.holdKubelet(documents); err != nil {
+	if err := in.holdAPIClients(documents); err != nil {
 		return nil, err
 	}
 	whole, err := container.New(documents...)

@@ -361,7 +361,7 @@ func (d rollouts) judge(w *rolling, r, i uint8) violation {
 	case !w.holds(r, i):
 		return violation{"I13", "a change is sent without the lock"}
 	case d.of == kubernetesVersions && kubelet(sent.to) > d.oldest(w):
-		return violation{"upgrade", "a kubelet gets newer than an API server"}
+		return violation{"upgrade", "a kubelet, controller manager or scheduler gets newer than an API server"}
 	case others > 0 && !together:
 		return violation{"I14", "two machines are changed at the same time, and nobody knows yet that it works"}
 	case others >= togetherLimit:

@@ -17,7 +17,7 @@ const (
 	configurations matter = iota
 	talosVersions
 	// kubernetesVersions reach a machine in two parts: a configuration is the version of the API server in its first bit, which workers do
-	// not have, and that of the kubelet in its second one.
+	// not have, and that of the kubelet, the controller manager and the scheduler in its second one.
 	kubernetesVersions
 )
 

@@ -186,7 +186,7 @@ func (d *Demo) upgradeKubernetes(ctx context.Context) error {
 	var early error
 	_, err = d.rollOut(ctx, probe.CallApply, func(ctx context.Context) error { return d.setVersion(ctx, "kubernetes", nextKubernetes) },
 		func(ctx context.Context) error {
-			if early = checkKubeletSkew(ctx, kube); early != nil {
+			if early = checkSkew(ctx, kube); early != nil {
 				return nil //nolint:nilerr // Stop polling; the error is returned below.
 			}
 			return d.checkRollout(ctx, corev1.ConditionTrue, reasons.AllUpdated)
@@ -223,9 +223,9 @@ func checkKubeProxyVersion(ctx context.Context, kube kubernetes.Interface, nodes
 	return nil
 }
 
-// checkKubeletSkew checks that no kubelet runs the next Kubernetes version before all API servers do. It ignores API errors, because the
-// caller polls.
-func checkKubeletSkew(ctx context.Context, kube kubernetes.Interface) error {
+// checkSkew checks that no kubelet, controller manager or scheduler runs the next Kubernetes version before all API servers do. It
+// ignores API errors, because the caller polls.
+func checkSkew(ctx context.Context, kube kubernetes.Interface) error {
 	nodes, err := kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil //nolint:nilerr // See above.
@@ -234,15 +234,22 @@ func checkKubeletSkew(ctx context.Context, kube kubernetes.Interface) error {
 	if err != nil {
 		return nil //nolint:nilerr // See above.
 	}
+	var oldServers, newClients []string
+	for _, n := range nodes.Items {
+		if n.Status.NodeInfo.KubeletVersion == nextKubernetes {
+			newClients = append(newClients, "the kubelet of "+n.Name)
+		}
+	}
 	for _, p := range pods.Items {
-		if !strings.HasPrefix(p.Name, apiServers) || strings.HasSuffix(p.Spec.Containers[0].Image, ":"+nextKubernetes) {
-			continue
+		switch isNew := strings.HasSuffix(p.Spec.Containers[0].Image, ":"+nextKubernetes); {
+		case !isNew && strings.HasPrefix(p.Name, apiServers):
+			oldServers = append(oldServers, p.Name)
+		case isNew && (strings.HasPrefix(p.Name, "kube-controller-manager") || strings.HasPrefix(p.Name, "kube-scheduler")):
+			newClients = append(newClients, p.Name)
 		}
-		for _, n := range nodes.Items {
-			if n.Status.NodeInfo.KubeletVersion == nextKubernetes {
-				return fmt.Errorf("the kubelet of %s runs %s, but %s runs %s", n.Name, nextKubernetes, p.Name, p.Spec.Containers[0].Image)
-			}
-		}
+	}
+	if len(oldServers) > 0 && len(newClients) > 0 {
+		return fmt.Errorf("%s runs %s, but %s does not", newClients[0], nextKubernetes, oldServers[0])
 	}
 	return nil
 }
