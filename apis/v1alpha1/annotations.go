@@ -137,3 +137,7 @@ const (
 	// FinalizerPKI keeps the PKI Secret of a cluster until the last machine of that cluster is gone.
 	FinalizerPKI = Group + "/pki"
 )
+
+// TaintOutdatedImage is the key of the NoSchedule taint with which a Node registers if its machine was installed with another Talos image
+// than the desired one. The provider removes the taint after the upgrade.
+const TaintOutdatedImage = Group + "/outdated-image"

@@ -30,6 +30,9 @@ type TalosMachineObservation struct {
 	// +optional
 	// +listType=atomic
 	Extensions []string `json:"extensions,omitempty"`
+	// Image has the further properties of the running Talos image that an installer must keep.
+	// +optional
+	Image *ImageObservation `json:"image,omitempty"`
 	// Stage is the machine stage that Talos reports: maintenance, installing, booting, running, rebooting, resetting or upgrading. It is
 	// unknown while the machine is unreachable.
 	// +optional
@@ -71,6 +74,29 @@ type TalosMachineObservation struct {
 	// BlockedDrain lists the pods that block the drain of the machine's Node. It is set only while the drain is blocked.
 	// +optional
 	BlockedDrain *BlockedDrain `json:"blockedDrain,omitempty"`
+}
+
+// ImageObservation describes the Talos image that a machine runs.
+type ImageObservation struct {
+	// Platform is the Talos platform, such as metal.
+	// +optional
+	Platform string `json:"platform,omitempty"`
+	// SecureBoot is true if the machine has booted with Secure Boot.
+	// +optional
+	SecureBoot bool `json:"secureBoot,omitempty"`
+	// Factory is the host of the Image Factory that built the image, if the image names it.
+	// +optional
+	Factory string `json:"factory,omitempty"`
+	// Overlay is the name of the overlay for a single-board computer.
+	// +optional
+	Overlay string `json:"overlay,omitempty"`
+	// CustomExtension names one system extension of an image that no Image Factory has built.
+	// +optional
+	CustomExtension string `json:"customExtension,omitempty"`
+	// Deferral is set if an earlier provider version has managed the machine. It holds the desired Talos version and the retry annotation of
+	// the cluster at that time. Until one of them changes, installer settings that the earlier version ignored start no upgrade.
+	// +optional
+	Deferral string `json:"deferral,omitempty"`
 }
 
 // MachineEtcdObservation is the observed state of a machine's etcd member.

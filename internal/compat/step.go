@@ -70,6 +70,10 @@ func etcdDowngradeAdvice(from, to *version.Version) string {
 		"after the rollback", older.etcd)
 }
 
+// HasStockInstaller reports whether an installer without customizations is published for a Talos version. From Talos 1.14 on, installers
+// come only from an Image Factory.
+func HasStockInstaller(talos string) bool { return Minor(talos) != "1.14" && Newer("v1.14.0", talos) }
+
 // ChangesEtcd reports whether two Talos versions include different etcd minor versions, in which case the older etcd cannot read the data
 // of the newer one. It returns true if either version is unsupported.
 func ChangesEtcd(from, to string) bool {

@@ -49,12 +49,23 @@ func New(extensions, kernelArgs []string, overlay Overlay) Schematic {
 
 // Parse reads the customizations that Schematic supports from a schematic in YAML. It returns the empty schematic for invalid input.
 func Parse(definition string) Schematic {
-	const maxDefinition = 64 << 10 // The text may come from an unauthenticated machine.
 	var s Schematic
-	if definition == "" || len(definition) > maxDefinition || yaml.Unmarshal([]byte(definition), &s) != nil {
+	if !decode(definition, &s) {
 		return Schematic{}
 	}
 	return s
+}
+
+func decode(definition string, into any) (isValid bool) {
+	const maxDefinition = 64 << 10 // The text may come from an unauthenticated machine.
+	return definition != "" && len(definition) <= maxDefinition && yaml.Unmarshal([]byte(definition), into) == nil
+}
+
+// OverlayIn returns the name of the overlay in a schematic in YAML, even if Schematic does not support its options.
+func OverlayIn(definition string) string {
+	var s struct{ Overlay struct{ Name string } }
+	decode(definition, &s)
+	return s.Overlay.Name
 }
 
 // ExtensionsIn returns the names of the official extensions in a schematic in YAML, for display.

@@ -62,3 +62,9 @@ func TestExtensionsIn(t *testing.T) {
 		}
 	}
 }
+
+func TestOverlayInIgnoresOptions(t *testing.T) {
+	if got := OverlayIn("overlay: {name: board, options: {nested: [1]}}"); got != "board" {
+		t.Errorf("got the overlay %q, want board", got)
+	}
+}

@@ -2,23 +2,29 @@ package spec
 
 import (
 	"cmp"
+	"strings"
 
 	"k8s.io/utils/ptr"
 
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/imagefactory"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // Installer returns the installer of a machine for the desired Talos version. If m is nil or has no installer, that of the cluster applies.
 // factory is the default image factory.
-func Installer(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) machineconfig.Installer {
-	i := machineconfig.Installer{Version: c.DesiredVersions().Talos, Factory: factory}
-	if s, ok := Schematic(c, m); ok {
-		i.Schematic = s.ID()
-		return i
+func Installer(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) installer.Spec {
+	i := merge(c.Spec.ForProvider.Installer, ownInstaller(m))
+	i.Version, i.DefaultFactory = c.DesiredVersions().Talos, factory
+	return i
+}
+
+func merge(ofCluster, ofMachine *v1alpha1.Installer) (i installer.Spec) {
+	if s, ok := schematicOf(ofCluster.Merge(ofMachine)); ok {
+		return installer.Spec{Schematic: s.ID(), Contents: &installer.Contents{Overlay: s.Overlay.Name, KernelArgs: s.Customization.KernelArgs}}
 	}
-	for _, d := range []*v1alpha1.Installer{c.Spec.ForProvider.Installer, ownInstaller(m)} {
+	for _, d := range []*v1alpha1.Installer{ofCluster, ofMachine} {
 		if d != nil {
 			i.Image, i.Schematic, i.Factory = d.Image, d.Schematic, cmp.Or(d.Factory, i.Factory)
 		}
@@ -26,9 +32,44 @@ func Installer(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory strin
 	return i
 }
 
+// EarlierInstaller returns the part of the installer that earlier releases compared with a running machine. They did not recognize a
+// factory image without a platform, and their topologies dropped empty lists.
+func EarlierInstaller(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) installer.Spec {
+	ofCluster, ofMachine := c.Spec.ForProvider.Installer, ownInstaller(m)
+	if m.GetLabels()[topology.LabelTopology] != "" {
+		ofCluster, ofMachine = withoutEmptyLists(ofCluster), withoutEmptyLists(ofMachine)
+	}
+	i := merge(ofCluster, ofMachine)
+	if installer.OmitsPlatform(i.Image) {
+		return installer.Spec{}
+	}
+	return i
+}
+
+func withoutEmptyLists(i *v1alpha1.Installer) *v1alpha1.Installer {
+	rest := ptr.Deref(i, v1alpha1.Installer{})
+	for _, list := range []**[]string{&rest.Extensions, &rest.KernelArgs} {
+		if len(ptr.Deref(*list, nil)) == 0 {
+			*list = nil
+		}
+	}
+	if rest == (v1alpha1.Installer{}) {
+		return nil
+	}
+	return &rest
+}
+
+// Deferral returns the value of status.atProvider.image.deferral that defers upgrades in a cluster.
+func Deferral(c *v1alpha1.TalosCluster) string {
+	return strings.TrimSpace(c.DesiredVersions().Talos + " " + c.GetAnnotations()[v1alpha1.AnnotationRetry])
+}
+
 // Schematic returns the schematic of a machine whose installer is specified by its customizations. m may be nil.
 func Schematic(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (imagefactory.Schematic, bool) {
-	i := c.Spec.ForProvider.Installer.Merge(ownInstaller(m))
+	return schematicOf(c.Spec.ForProvider.Installer.Merge(ownInstaller(m)))
+}
+
+func schematicOf(i *v1alpha1.Installer) (imagefactory.Schematic, bool) {
 	if !i.IsCustomized() {
 		return imagefactory.Schematic{}, false
 	}

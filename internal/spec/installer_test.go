@@ -4,60 +4,82 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/imagefactory"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 func TestInstallerLevels(t *testing.T) {
-	type installer = v1alpha1.Installer
+	type level = v1alpha1.Installer
 	list := func(all ...string) *[]string { return new(append([]string{}, all...)) }
-	id := func(extensions, args []string) machineconfig.Installer {
-		return machineconfig.Installer{Schematic: imagefactory.New(extensions, args, imagefactory.Overlay{}).ID(), Factory: "default"}
+	id := func(extensions, args []string) installer.Spec {
+		return installer.Spec{Schematic: imagefactory.New(extensions, args, imagefactory.Overlay{}).ID(), Contents: &installer.Contents{KernelArgs: args}}
 	}
 	board := imagefactory.Overlay{Name: "board", Image: "a/b"}
 	for name, tc := range map[string]struct {
-		cluster, machine *installer
-		want             machineconfig.Installer
+		cluster, machine *level
+		want             installer.Spec
 	}{
-		"None": {want: machineconfig.Installer{Factory: "default"}},
+		"None": {want: installer.Spec{}},
 		"ExtensionsAddUp": {
-			cluster: &installer{Extensions: list("b", "c")}, machine: &installer{Extensions: list("siderolabs/b", "a")},
+			cluster: &level{Extensions: list("b", "c")}, machine: &level{Extensions: list("siderolabs/b", "a")},
 			want: id([]string{"a", "b", "c"}, nil),
 		},
 		"KernelArgsAreReplaced": {
-			cluster: &installer{Extensions: list("a"), KernelArgs: list("x")}, machine: &installer{KernelArgs: list("y")},
+			cluster: &level{Extensions: list("a"), KernelArgs: list("x")}, machine: &level{KernelArgs: list("y")},
 			want: id([]string{"a"}, []string{"y"}),
 		},
 		"EmptyKernelArgsKeepExtensions": {
-			cluster: &installer{Extensions: list("a"), KernelArgs: list("x")}, machine: &installer{KernelArgs: list()},
+			cluster: &level{Extensions: list("a"), KernelArgs: list("x")}, machine: &level{KernelArgs: list()},
 			want: id([]string{"a"}, nil),
 		},
 		"EmptyExtensionsAddNothing": {
-			cluster: &installer{Extensions: list("a")}, machine: &installer{Extensions: list()}, want: id([]string{"a"}, nil),
+			cluster: &level{Extensions: list("a")}, machine: &level{Extensions: list()}, want: id([]string{"a"}, nil),
 		},
-		"LastExtensionRemoved": {cluster: &installer{Extensions: list()}, want: id(nil, nil)},
+		"LastExtensionRemoved": {cluster: &level{Extensions: list()}, want: id(nil, nil)},
 		"OverlayIsInherited": {
-			cluster: &installer{Overlay: &v1alpha1.InstallerOverlay{Name: "board", Image: "a/b"}}, machine: &installer{Extensions: list("a")},
-			want: machineconfig.Installer{Schematic: imagefactory.New([]string{"a"}, nil, board).ID(), Factory: "default"},
+			cluster: &level{Overlay: &v1alpha1.InstallerOverlay{Name: "board", Image: "a/b"}}, machine: &level{Extensions: list("a")},
+			want: installer.Spec{Schematic: imagefactory.New([]string{"a"}, nil, board).ID(), Contents: &installer.Contents{Overlay: "board"}},
 		},
 		"SchematicReplacesExtensions": {
-			cluster: &installer{Extensions: list("a")}, machine: &installer{Schematic: "id"},
-			want: machineconfig.Installer{Schematic: "id", Factory: "default"},
+			cluster: &level{Extensions: list("a")}, machine: &level{Schematic: "id"},
+			want: installer.Spec{Schematic: "id"},
 		},
 		"ExtensionsIgnoreTheFactoryOfASchematic": {
-			cluster: &installer{Schematic: "id", Factory: "tenant"}, machine: &installer{Extensions: list("a")}, want: id([]string{"a"}, nil),
+			cluster: &level{Schematic: "id", Factory: "tenant"}, machine: &level{Extensions: list("a")}, want: id([]string{"a"}, nil),
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, m := &v1alpha1.TalosCluster{}, &v1alpha1.TalosMachine{}
 			c.Spec.ForProvider.Installer, m.Spec.ForProvider.Installer = tc.cluster, tc.machine
-			c.Spec.ForProvider.Versions.Talos, tc.want.Version = "1.13.9", "v1.13.9"
-			if diff := cmp.Diff(tc.want, Installer(c, m, "default")); diff != "" {
+			c.Spec.ForProvider.Versions.Talos, tc.want.Version, tc.want.DefaultFactory = "1.13.9", "v1.13.9", "default"
+			if diff := cmp.Diff(tc.want, Installer(c, m, "default"), cmpopts.EquateEmpty()); diff != "" {
 				t.Errorf("-want, +got:\n%s", diff)
 			}
 		})
+	}
+}
+
+func TestEarlierInstaller(t *testing.T) {
+	running := imagefactory.New([]string{"a"}, nil, imagefactory.Overlay{}).ID()
+	for name, tc := range map[string]struct {
+		installer              v1alpha1.Installer
+		isComposed, wasIgnored bool
+	}{
+		"EmptyList":         {v1alpha1.Installer{Extensions: &[]string{}}, false, false},
+		"ComposedEmptyList": {v1alpha1.Installer{Extensions: &[]string{}}, true, true},
+		"OtherExtension":    {v1alpha1.Installer{Extensions: &[]string{"b"}, KernelArgs: &[]string{}}, true, false},
+	} {
+		c, m := &v1alpha1.TalosCluster{}, &v1alpha1.TalosMachine{}
+		if c.Spec.ForProvider.Installer = &tc.installer; tc.isComposed {
+			m.SetLabels(map[string]string{topology.LabelTopology: "prod"})
+		}
+		if !Installer(c, m, "").ChangesSchematic(running) || EarlierInstaller(c, m).ChangesSchematic(running) == tc.wasIgnored {
+			t.Errorf("%s: the earlier installer is %+v", name, EarlierInstaller(c, m))
+		}
 	}
 }
 

@@ -23,9 +23,15 @@ type ownedMetadata struct {
 	Taints []string `json:"taints,omitempty"`
 }
 
+// AwaitsImage reports whether a Node has the taint that keeps workloads away until its machine runs the desired Talos image.
+func AwaitsImage(n *corev1.Node) bool { return slices.ContainsFunc(n.Spec.Taints, isImageTaint) }
+
+func isImageTaint(t corev1.Taint) bool { return t.Key == v1alpha1.TaintOutdatedImage }
+
 // Node returns the Node with the desired labels and taints, and reports whether it differs from the current Node.
 func Node(m *v1alpha1.TalosMachine, n *corev1.Node) (*corev1.Node, bool) {
-	if d := m.Spec.ForProvider.Node; len(d.Labels)+len(d.Taints) == 0 && n.GetAnnotations()[v1alpha1.AnnotationNodeOwned] == "" {
+	if d := m.Spec.ForProvider.Node; len(d.Labels)+len(d.Taints) == 0 && n.GetAnnotations()[v1alpha1.AnnotationNodeOwned] == "" &&
+		!AwaitsImage(n) {
 		return n, false // Fast path: this is the common case, and every decision checks all Nodes.
 	}
 	var want, had ownedMetadata
@@ -38,7 +44,9 @@ func Node(m *v1alpha1.TalosMachine, n *corev1.Node) (*corev1.Node, bool) {
 	for _, key := range had.Labels {
 		delete(to.Labels, key)
 	}
-	to.Spec.Taints = slices.DeleteFunc(to.Spec.Taints, func(t corev1.Taint) bool { return slices.Contains(had.Taints, taintID(t)) })
+	to.Spec.Taints = slices.DeleteFunc(to.Spec.Taints, func(t corev1.Taint) bool {
+		return isImageTaint(t) || slices.Contains(had.Taints, taintID(t))
+	})
 	if m.Spec.ForProvider.Role == v1alpha1.RoleWorker {
 		for _, key := range slices.Sorted(maps.Keys(m.Spec.ForProvider.Node.Labels)) {
 			if isRestrictedLabel(key) {

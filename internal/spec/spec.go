@@ -28,7 +28,7 @@ func Input(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) m
 		Hostname:          m.Hostname(),
 		OmitsHostname:     machine.HostnameSource == v1alpha1.HostnameFromPlatform,
 		InstallDisk:       machine.Install.Disk,
-		InstallImage:      Installer(c, m, factory).Ref(),
+		InstallImage:      Installer(c, m, factory).Default(),
 		CertSANs:          certSANs(cluster.CertSANs, machine.Address),
 		NodeLabels:        selfAssignableLabels(m),
 		NodeAnnotations:   machine.Node.Annotations,

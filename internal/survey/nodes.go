@@ -137,6 +137,7 @@ func (r nodeReader) nodeFacts(n *corev1.Node, object *v1alpha1.TalosMachine) fac
 		Name:           n.GetName(),
 		KubeletVersion: n.Status.NodeInfo.KubeletVersion,
 		Cordoned:       n.Spec.Unschedulable,
+		AwaitsImage:    spec.AwaitsImage(n),
 		CordonedAt:     eviction.CordonedAt(n),
 		OwnCordon:      r.signs(facts.MachineID(object.GetUID()), n.GetAnnotations()[v1alpha1.AnnotationCordonedBy]),
 	}

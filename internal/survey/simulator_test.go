@@ -21,6 +21,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/test/kit"
@@ -136,7 +137,7 @@ func render(t *testing.T, b *machineconfig.Bundle, name, role string) []byte {
 	t.Helper()
 	data, err := machineconfig.Render(machineconfig.Input{
 		Bundle: b, ClusterName: home.Name, Endpoint: "https://127.0.0.1:1", KubernetesVersion: "v1.35.4", TalosVersion: b.Contract(),
-		Role: role, Hostname: name, InstallDisk: "/dev/sda", InstallImage: machineconfig.Installer{Version: b.Contract()}.Ref(),
+		Role: role, Hostname: name, InstallDisk: "/dev/sda", InstallImage: installer.Spec{Version: b.Contract()}.Default(),
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -79,11 +79,12 @@ func running(t *testing.T) (*machine, *Client) {
 	managed.TypedSpec().Host = "omni.example.org"
 	m.create(t, managed)
 	security := runtime.NewSecurityStateSpec(runtime.NamespaceName)
-	security.TypedSpec().SecureBoot = true
+	security.TypedSpec().SecureBoot, security.TypedSpec().BootedWithUKI = true, true
 	m.create(t, security)
 	for name, version := range map[string]string{"schematic": "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba", "iscsi-tools": "v0.2.0"} {
 		e := runtime.NewExtensionStatus(runtime.NamespaceName, name)
 		e.TypedSpec().Metadata.Name, e.TypedSpec().Metadata.Version = name, version
+		e.TypedSpec().Metadata.Author = "Image Factory (https://factory.example.org:8443/)"
 		m.create(t, e)
 	}
 	return m, pool(t, Options{}).Machine(m.address(), ca.client(t))
@@ -183,7 +184,10 @@ func TestReads(t *testing.T) {
 		},
 		"Image": {
 			func(ctx context.Context) (any, error) { return c.Image(ctx) },
-			Image{Schematic: "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba", Platform: "nocloud", SecureBoot: true},
+			Image{
+				Schematic: "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba", Factory: "factory.example.org:8443",
+				Extension: "iscsi-tools", Platform: "nocloud", SecureBoot: true, SystemdBoot: true,
+			},
 		},
 		"EtcdService": {
 			func(ctx context.Context) (any, error) { return c.EtcdService(ctx) },

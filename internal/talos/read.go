@@ -236,56 +236,6 @@ func rawConfig(r resource.Resource) ([]byte, error) {
 	return spec.GetYamlMarshalled(), nil
 }
 
-// schematicExtension is the name of the extension that records the schematic from which an image was built.
-const schematicExtension = "schematic"
-
-// An Image describes the Talos image that a machine runs.
-type Image struct {
-	// Schematic is the Image Factory schematic ID. It is empty if the image was not built by an image factory.
-	Schematic string
-	// Definition is the YAML text of that schematic, or empty if the image does not contain it.
-	Definition string
-	// Platform is the platform that the image was built for, such as metal.
-	Platform string
-	// SecureBoot is true if the machine booted the image with Secure Boot.
-	SecureBoot bool
-}
-
-// Image reads the details of the running Talos image. It also works in maintenance mode.
-func (c *Client) Image(ctx context.Context) (Image, error) {
-	var out Image
-	err := c.read(ctx, "read the running Talos image", func(ctx context.Context, n *conn) error {
-		out = Image{}
-		kind := resource.NewMetadata(runtime.NamespaceName, runtime.ExtensionStatusType, "", resource.VersionUndefined)
-		list, err := n.cosi.List(ctx, kind)
-		if err != nil {
-			return err
-		}
-		for _, r := range list.Items {
-			if e, ok := r.(*runtime.ExtensionStatus); ok && e.TypedSpec().Metadata.Name == schematicExtension {
-				out.Schematic, out.Definition = e.TypedSpec().Metadata.Version, e.TypedSpec().Metadata.ExtraInfo
-			}
-		}
-		platform, err := getResource[*runtime.PlatformMetadata](
-			ctx,
-			n,
-			runtime.NamespaceName,
-			runtime.PlatformMetadataType,
-			runtime.PlatformMetadataID,
-		)
-		if err != nil {
-			return err
-		}
-		security, err := getResource[*runtime.SecurityState](ctx, n, runtime.NamespaceName, runtime.SecurityStateType, runtime.SecurityStateID)
-		if err != nil {
-			return err
-		}
-		out.Platform, out.SecureBoot = platform.TypedSpec().Platform, security.TypedSpec().SecureBoot
-		return nil
-	})
-	return out, err
-}
-
 // SideroLink returns the host that manages the machine through SideroLink, such as Omni. It returns an empty string if there is none.
 func (c *Client) SideroLink(ctx context.Context) (string, error) {
 	var out string

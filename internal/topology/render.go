@@ -246,7 +246,7 @@ func structOf(o any) (*structpb.Struct, error) {
 	return structpb.NewStruct(withoutEmpty(m))
 }
 
-// withoutEmpty removes nulls, empty objects and empty lists.
+// withoutEmpty removes nulls, empty objects and empty lists. It keeps the installer as it is, because an empty list selects an image.
 func withoutEmpty(m map[string]any) map[string]any {
 	for key, value := range m {
 		switch v := value.(type) {
@@ -257,7 +257,7 @@ func withoutEmpty(m map[string]any) map[string]any {
 				delete(m, key)
 			}
 		case map[string]any:
-			if len(withoutEmpty(v)) == 0 {
+			if key != "installer" && len(withoutEmpty(v)) == 0 {
 				delete(m, key)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
@@ -26,8 +27,8 @@ type renderResult struct {
 	err error
 	// skipped are the patches that were not available for validation.
 	skipped []spec.Patch
-	// undefined has a warning for each patch that needs a variable or a further patch from another object.
-	undefined []string
+	// notes has a warning for each patch that sets the installer image, or needs a variable or a further patch from another object.
+	notes []string
 }
 
 // render validates the configuration of a machine. If the configuration form of its cluster is unknown, either form is accepted. If
@@ -99,15 +100,15 @@ func (j *Validator) renderAs(
 		case !ok:
 			v.skipped = append(v.skipped, p)
 		case definer != "" && machineconfig.UndefinedVariable(p.Load(data)) != "":
-			v.undefined = append(v.undefined, fmt.Sprintf("%s was not validated, because it uses the variable %q, which %s must define",
+			v.notes = append(v.notes, fmt.Sprintf("%s was not validated, because it uses the variable %q, which %s must define",
 				p.Name, machineconfig.UndefinedVariable(p.Load(data)), definer))
 		default:
 			in.Patches = append(in.Patches, p.Load(data))
 		}
 	}
 	var config []byte
-	if config, v.err = machineconfig.Render(in); v.err == nil && cmp.Or(m.Spec.ForProvider.Installer, c.Spec.ForProvider.Installer) != nil {
-		v.err = checkInstallImage(in, config)
+	if config, v.err = machineconfig.Render(in); v.err == nil {
+		v.checkInstallImage(in, config, spec.Installer(c, m, ""))
 	}
 	return v.withoutUncertainError(definer)
 }
@@ -117,10 +118,10 @@ func (j *Validator) renderAs(
 func (v renderResult) withoutUncertainError(definer string) renderResult {
 	switch pe, ok := errors.AsType[*machineconfig.PatchError](v.err); {
 	case !ok || pe.Malformed:
-	case len(v.skipped)+len(v.undefined) > 0:
+	case len(v.skipped)+len(v.notes) > 0:
 		v.err = nil
 	case pe.Incomplete && definer != "":
-		v.err, v.undefined = nil, []string{fmt.Sprintf("%s is refused unless %s completes it: %s", pe.Name, definer, pe.Problem)}
+		v.err, v.notes = nil, []string{fmt.Sprintf("%s is refused unless %s completes it: %s", pe.Name, definer, pe.Problem)}
 	}
 	return v
 }
@@ -137,16 +138,19 @@ func (lookup ConfigMapLookup) Text(ctx context.Context, namespace string, p v1al
 	return nil, false
 }
 
-// checkInstallImage rejects a patch that names an installer with another schematic than the spec. The provider would install that image,
-// and then immediately replace it with the schematic of the spec.
-func checkInstallImage(in machineconfig.Input, config []byte) error {
-	patched, desired := machineconfig.Installer{Image: machineconfig.InstallImage(config)}, machineconfig.Installer{Image: in.InstallImage}
-	if desired.SchematicID() == "" || patched.SchematicID() == desired.SchematicID() {
-		return nil
+// checkInstallImage warns about a patch that sets the installer image. It rejects an image with another schematic than the spec, because
+// the provider would install it, and then immediately replace it.
+func (v *renderResult) checkInstallImage(in machineconfig.Input, config []byte, desired installer.Spec) {
+	patched := installer.Spec{Image: in.PatchedImage(config)}
+	switch {
+	case patched.Image == "":
+	case desired.SchematicID() == "" || patched.SchematicID() == desired.SchematicID():
+		v.notes = append(v.notes, installer.PatchNotice)
+	default:
+		i := slices.IndexFunc(in.Patches, func(p machineconfig.Patch) bool { return bytes.Contains(p.Data, []byte(patched.Image)) })
+		v.err = &machineconfig.PatchError{Name: in.Patches[max(i, 0)].Name, Malformed: true, Problem: "it sets an installer image that the " +
+			"provider would replace with the installer in the spec. Remove the image from the patch, and set installer on the machine or its pool"}
 	}
-	i := slices.IndexFunc(in.Patches, func(p machineconfig.Patch) bool { return bytes.Contains(p.Data, []byte(patched.Image)) })
-	return &machineconfig.PatchError{Name: in.Patches[max(i, 0)].Name, Malformed: true, Problem: "it sets an installer image that the " +
-		"provider would replace with the installer in the spec. Remove the image from the patch, and set installer on the machine or its pool"}
 }
 
 // validateMachine validates the configuration of a machine in cluster c. If c is nil, the configuration form is unknown and either form
@@ -195,7 +199,7 @@ func (j *Validator) validateCluster(ctx context.Context, c *v1alpha1.TalosCluste
 		if v.err != nil {
 			return v
 		}
-		all.undefined = slices.Compact(slices.Sorted(slices.Values(append(all.undefined, v.undefined...))))
+		all.notes = slices.Compact(slices.Sorted(slices.Values(append(all.notes, v.notes...))))
 		if len(v.skipped) > len(all.skipped) {
 			all.skipped = v.skipped
 		}
@@ -244,7 +248,7 @@ func (v renderResult) warnings(shared bool) []string {
 				"condition reports the error")
 		}
 	}
-	return append(all, v.undefined...)
+	return append(all, v.notes...)
 }
 
 // newError returns the validation error unless the old object had the same error. This allows unrelated changes to an object that was

@@ -106,6 +106,9 @@ func (e *external) inSyncStatus(mg *v1alpha1.TalosMachine) configStatus {
 	if last, err := mg.ChangeRecord(); err == nil && last.Outcome == v1alpha1.ChangeKept && last.Deferred != "" {
 		message = "The machine has the desired configuration, but its last change is not fully in effect: " + last.Deferred
 	}
+	if notice := e.observed.drift.ImageNotice; notice != "" {
+		message += ". " + notice
+	}
 	return configStatus{v1alpha1.ConfigInSync, corev1.ConditionTrue, reasons.InSync, message}
 }
 

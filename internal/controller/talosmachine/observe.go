@@ -108,7 +108,7 @@ func (e *external) observeUnapproved(ctx context.Context, mg *v1alpha1.TalosMach
 		markUnreachable(mg, err)
 		return nil
 	}
-	setLiveStatus(mg, o)
+	e.setLiveStatus(mg, o)
 	e.setStorageStatus(ctx, mg, o)
 	if pinned, err := e.pinHardwareAddress(ctx, mg); pinned || err != nil {
 		return err
@@ -137,7 +137,7 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 	}
 	first := isFirstObservation(mg, o)
 	e.observed.Observation = o
-	setLiveStatus(mg, o)
+	e.setLiveStatus(mg, o)
 	e.setStorageStatus(ctx, mg, o)
 	if pinned, err := e.pinHardwareAddress(ctx, mg); pinned || err != nil {
 		return err

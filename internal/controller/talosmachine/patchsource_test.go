@@ -87,6 +87,8 @@ func TestDeferredSettingIsReported(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := newConfigured(t, four[:1], nil)
+			b.Machine("cp-1").GRUB = true
+			b.start()
 			b.patchMachine("cp-1", patch)
 			b.rollOut(four[:1])
 			b.start() // The message must not depend on memory.

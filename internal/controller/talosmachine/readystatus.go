@@ -46,10 +46,19 @@ func markReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 			"The etcd member of the machine has data from before the last restore, as described in the conditions of the TalosCluster")
 	case len(m.SameNodename) > 0:
 		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, guard.NodeUnknown(m))
+	case isWorkerAwaitingImage(m):
+		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Upgrading, "The Node gets no workloads, because the machine has "+
+			"joined with another Talos image than the desired one. Resumes automatically after the upgrade that ConfigApplied describes")
 	default:
 		setCondition(mg, xpv2.TypeReady, corev1.ConditionTrue, xpv2.ReasonAvailable, "")
 	}
 	addVolumeErrors(mg)
+}
+
+// isWorkerAwaitingImage is false for a control plane, because its upgrade may wait for the removal of the machine that it replaces.
+func isWorkerAwaitingImage(m facts.Machine) bool {
+	node, _ := m.Node.Get()
+	return m.Role == facts.Worker && node.AwaitsImage
 }
 
 // unmetDetail returns a sentence with the readiness checks of Talos that fail, or an empty string.

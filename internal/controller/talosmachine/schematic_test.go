@@ -26,7 +26,7 @@ func withExtensions(names ...string) *v1alpha1.Installer {
 	return &v1alpha1.Installer{Extensions: new(append([]string{}, names...))}
 }
 
-// serveFactory starts the Image Factory of the bench. Each machine reports the schematic of its last installer after a reboot.
+// serveFactory starts the Image Factory of the bench.
 func (b *bench) serveFactory() *fakefactory.Server {
 	b.t.Helper()
 	f := fakefactory.New()
@@ -36,14 +36,6 @@ func (b *bench) serveFactory() *fakefactory.Server {
 	config.Spec.ImageFactory, config.Spec.ImageFactoryURL = clusterClients{}.ImageFactory(), server.URL
 	b.must(b.mgmt.Create(b.t.Context(), config))
 	b.conn.factory = imagefactory.NewClient(b.clock)
-	for _, x := range b.Machines {
-		x.AfterCall = func(op string) bool {
-			if _, id, ok := strings.Cut(x.Image, "-installer/"); ok && op == "Reboot" {
-				x.Schematic, _, _ = strings.Cut(id, ":")
-			}
-			return false
-		}
-	}
 	return f
 }
 

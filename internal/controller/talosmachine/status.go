@@ -23,12 +23,13 @@ import (
 )
 
 // setLiveStatus copies the state that the machine reported into the status.
-func setLiveStatus(mg *v1alpha1.TalosMachine, o survey.Observation) {
+func (e *external) setLiveStatus(mg *v1alpha1.TalosMachine, o survey.Observation) {
 	at := &mg.Status.AtProvider
 	if strings.HasSuffix(o.Live.UUID, talos.OtherHardware) && meta.GetExternalName(mg) != "" && at.UUID == v1alpha1.PlainUUID(o.Live.UUID) {
 		markReachable(mg, o.Live.Mode) // The UUID in the status would attribute the other machine's boot ID and version to this machine.
 		return
 	}
+	e.setImageStatus(mg, o)
 	setEarlierVersion(at, o.Live)
 	if r, err := mg.ChangeRecord(); err == nil && upgrade.ReplacedBootEntry(r.TalosVersion(), drift.InstallationOf(r), o.Live.TalosVersion) {
 		at.EarlierTalosVersion = ""

@@ -16,6 +16,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
@@ -69,7 +70,7 @@ func (w *world) render(b *machineconfig.Bundle, name string) []byte {
 	data, err := machineconfig.Render(machineconfig.Input{
 		Bundle: b.WithHistory(version), ClusterName: clusterName, Endpoint: "https://192.0.2.10:6443", KubernetesVersion: "v1.35.4",
 		TalosVersion: version, Role: machineconfig.RoleWorker, Hostname: name, InstallDisk: "/dev/sda",
-		InstallImage: machineconfig.Installer{Version: version}.Ref(),
+		InstallImage: installer.Spec{Version: version}.Default(),
 	})
 	w.must(err)
 	return data

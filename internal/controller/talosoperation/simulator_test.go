@@ -30,6 +30,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
@@ -166,7 +167,7 @@ func (s *simulation) declare(mgmt client.Client) *v1alpha1.TalosCluster {
 		data, err := machineconfig.Render(machineconfig.Input{
 			Bundle: bundle, ClusterName: clusterName, Endpoint: endpoint, KubernetesVersion: "v1.35.4", TalosVersion: version,
 			Role: machineconfig.RoleControlPlane, Hostname: name, InstallDisk: "/dev/sda",
-			InstallImage: machineconfig.Installer{Version: version}.Ref(),
+			InstallImage: installer.Spec{Version: version}.Default(),
 		})
 		s.must(err)
 		m, err := s.fleet.AddMachine(simulator.MachineSpec{Name: name, TalosVersion: version, Installed: true, PlatformConfig: data})

@@ -22,6 +22,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
@@ -36,7 +37,7 @@ const (
 	sharedHost = "127.0.0.1"
 )
 
-var installer = machineconfig.Installer{Version: "v1.13.10"}.Ref()
+var nextInstaller = installer.Spec{Version: "v1.13.10"}.Default()
 
 // An environment holds simulated machines and the PKI of their cluster.
 type environment struct {
@@ -68,7 +69,7 @@ func (e *environment) render(name string) []byte {
 	config, err := machineconfig.Render(machineconfig.Input{
 		Bundle: e.bundle, ClusterName: "prod", Endpoint: endpoint, KubernetesVersion: "v1.35.4", TalosVersion: talosVersion,
 		Role: machineconfig.RoleControlPlane, Hostname: name, InstallDisk: "/dev/sda", CertSANs: []string{sharedHost},
-		InstallImage: machineconfig.Installer{Version: talosVersion}.Ref(),
+		InstallImage: installer.Spec{Version: talosVersion}.Default(),
 	})
 	must(e.t, err)
 	return config
@@ -132,7 +133,7 @@ func (e *environment) newRun(t *testing.T, m *simulator.Machine, address string,
 			Install:  act.Install{UUID: m.UUID(), Config: e.render(m.Name())},
 			Snapshot: act.Snapshot{Read: func(_ context.Context, to io.Writer) error { _, err := to.Write([]byte("data")); return err }},
 			Change: act.Change{
-				Config: running, Before: running, Runs: running, TryFor: 24 * time.Hour, Talos: act.Upgrade{Image: installer},
+				Config: running, Before: running, Runs: running, TryFor: 24 * time.Hour, Talos: act.Upgrade{Image: nextInstaller},
 				Record: v1alpha1.ChangeRecord{Change: "change"},
 			},
 		},
@@ -178,7 +179,7 @@ func (r *run) do(s step.Step) (err error) {
 	j := r.job
 	if s == fetchImages {
 		target := act.Target{ID: j.Target.ID, Name: j.Target.Name, UUID: j.Target.UUID}
-		_, err = r.actor.FetchImages(r.t.Context(), target, r.clients, j.Target.Address, act.Images{For: "test", System: []string{installer}})
+		_, err = r.actor.FetchImages(r.t.Context(), target, r.clients, j.Target.Address, act.Images{For: "test", System: []string{nextInstaller}})
 	} else {
 		if s == step.RemoveMember {
 			j.Target.ID = "dead" // The machine is then a peer.

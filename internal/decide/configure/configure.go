@@ -445,7 +445,7 @@ func (h change) confirm() step.Decision {
 // updateNode sets the Node's labels and taints. A taint may evict pods, so this step runs last, on one healthy machine at a time.
 func (h change) updateNode() step.Decision {
 	node, _ := h.Machine.Node.Get()
-	if !node.Outdated {
+	if !node.Outdated || (node.AwaitsImage && h.c.UpgradeIsDue) {
 		return nil
 	}
 	return step.First(h.awaitOrder, func() step.Decision {

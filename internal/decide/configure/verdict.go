@@ -50,6 +50,8 @@ type Config struct {
 	NeedsReboot facts.Known[bool]
 	// Withdrawn is true if the last change is a Talos upgrade that the machine has not booted, and the spec has an older version again.
 	Withdrawn bool
+	// UpgradeIsDue is true if the machine needs a Talos upgrade, even if another change precedes it.
+	UpgradeIsDue bool
 	// KeepsKubernetes is true if the desired configuration has the running Kubernetes version, because the pull of Kubernetes images or of
 	// the Talos installer has failed, or because a change in progress precedes the upgrade.
 	KeepsKubernetes bool

@@ -384,6 +384,8 @@ type Node struct {
 	ProceedAt time.Time
 	// Outdated is true if the Node lacks desired labels or taints, or has provider-managed ones that are no longer desired.
 	Outdated bool
+	// AwaitsImage is true if the Node has the taint that keeps workloads away until the machine runs the desired Talos image.
+	AwaitsImage bool
 	// Evictable is the sorted list of pods that a drain must still evict, as namespace/name.
 	Evictable []string
 	// TerminatedBy is when the last grace period of these pods ends. It is zero unless all of them are terminating.

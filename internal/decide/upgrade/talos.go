@@ -30,15 +30,17 @@ type Talos struct {
 	// Schematic is the image schematic of the machine. DesiredSchematic is empty if the spec accepts any.
 	Schematic        facts.Known[string]
 	DesiredSchematic string
-	// Deferred is true if the upgrade to this build waits for the user's confirmation.
-	Deferred bool
+	// Deferred is true if the upgrade to this build waits for the user's confirmation. WasIgnored is like it, for a schematic that
+	// earlier releases did not compare.
+	Deferred, WasIgnored bool
 
 	// The remaining fields are expensive to compute. Plan reads them only if IsDue is true or the last change is an open upgrade.
 
-	// Image is the installer for the desired version, and ImageVersion is the version in its tag, if any.
-	Image, ImageVersion string
-	// ImageErr is set if that installer does not fit the platform of the machine.
+	// Image and ImageErr are the results of installer.Select.
+	Image    string
 	ImageErr error
+	// NeedsConfig is true if the installer has its full effect only with the desired configuration.
+	NeedsConfig bool
 	// ExperimentalEtcdArgs are the experimental etcd flags in the running and the desired configuration.
 	ExperimentalEtcdArgs []string
 	// LosesKernelArgs is true if only the legacy upgrade call preserves the kernel arguments of the machine.
@@ -66,7 +68,7 @@ func (t Talos) IsNeeded() bool {
 }
 
 // IsDue reports whether the machine needs an upgrade that is not deferred.
-func (t Talos) IsDue() bool { return t.IsNeeded() && !t.Deferred }
+func (t Talos) IsDue() bool { return t.IsNeeded() && !t.Deferred && !t.WasIgnored }
 
 // Plan returns the comparison c with the Talos upgrade that the machine gets next, if there is one.
 //
@@ -77,14 +79,14 @@ func Plan(f facts.Cluster, c configure.Config, t Talos, last Installation) (conf
 		return c, nil
 	}
 	boot, _ := c.BootID.Get()
-	c.Withdrawn = t.isWithdrawn(c.Last)
+	c.Withdrawn, c.UpgradeIsDue = t.isWithdrawn(c.Last), t.IsDue()
 	if c.Last.IsOpenUpgrade() && boot != "" && last.BootID == boot {
 		return t.track(c, c.Last.Talos, c.Last.Change, last), nil
 	}
 	if isChanging(c) || !t.IsDue() || t.followsFailedPull(f, c) {
 		return c, nil
 	}
-	if err := t.check(); err != nil || t.mayNeedCorrection(f, c) {
+	if err := t.check(); err != nil || t.NeedsConfig || t.mayNeedCorrection(f, c) {
 		return c, err
 	}
 	c.Withdrawn = false // The next upgrade replaces the record.
@@ -124,11 +126,8 @@ func (t Talos) followsFailedPull(f facts.Cluster, c configure.Config) bool {
 func (t Talos) check() error {
 	running, _ := t.Running.Get()
 	switch {
-	case t.ImageVersion != "" && t.ImageVersion != t.Desired:
-		return fmt.Errorf("cannot upgrade Talos: spec.forProvider.installer.image of TalosCluster %q installs %s, but versions.talos is "+
-			"%s. Set the image tag to %[3]s", t.Cluster, t.ImageVersion, t.Desired)
 	case t.ImageErr != nil:
-		return fmt.Errorf("cannot upgrade Talos with spec.forProvider.installer.image of TalosCluster %q: %w", t.Cluster, t.ImageErr)
+		return fmt.Errorf("cannot upgrade Talos: %w", t.ImageErr)
 	case len(t.ExperimentalEtcdArgs) > 0 && compat.ChangesEtcd(running, t.Desired):
 		args := slices.Compact(slices.Sorted(slices.Values(t.ExperimentalEtcdArgs)))
 		return fmt.Errorf("cannot upgrade Talos: etcd in Talos %s does not start with %s. Set the version back to %s, remove the listed "+

@@ -11,7 +11,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/ichorctl/pins"
+	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
@@ -36,10 +38,9 @@ type Machine struct {
 	pins.Hardware
 
 	Address string
-	// Talos is the running Talos version. Schematic is the Image Factory schematic of the running image.
-	Talos, Schematic string
-	// Definition is that schematic in YAML. It is empty if the machine does not report it.
-	Definition string
+	// Talos is the running Talos version.
+	Talos string
+	Image talos.Image
 	// Node is the Kubernetes Node name, and Disk is the system disk. Each is empty if the machine does not report it.
 	Node, Disk string
 
@@ -90,11 +91,9 @@ func readMachine(ctx context.Context, api API, address string) (Machine, error) 
 	if m.Talos, err = api.Version(ctx); err != nil {
 		return Machine{}, err
 	}
-	image, err := api.Image(ctx)
-	if err != nil {
+	if m.Image, err = api.Image(ctx); err != nil {
 		return Machine{}, err
 	}
-	m.Schematic, m.Definition = image.Schematic, image.Definition
 	if m.Node, err = api.Nodename(ctx); err != nil && talos.ClassOf(err) != talos.NotFound {
 		return Machine{}, err
 	}
@@ -129,3 +128,9 @@ func (m Machine) name() string { return cmp.Or(m.Node, m.parsed.Hostname, m.Addr
 
 // isControlPlane reports whether the active configuration has the control plane role. It is not based on a TalosMachine spec.
 func (m Machine) isControlPlane() bool { return m.parsed.Role == machineconfig.RoleControlPlane }
+
+func (m Machine) runningImage() installer.Running {
+	r := survey.RunningImage(m.Image)
+	r.IsInstalled, r.Configured = true, m.parsed.InstallImage
+	return r
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/imagefactory"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
@@ -56,7 +57,7 @@ func made(t *testing.T, b *machineconfig.Bundle, name, role string, patches ...s
 	t.Helper()
 	in := machineconfig.Input{
 		Bundle: b, ClusterName: "old", Endpoint: "https://192.0.2.10:6443", KubernetesVersion: "v1.35.4", TalosVersion: b.Contract(),
-		Role: role, Hostname: name, InstallDisk: "/dev/nvme0n1", InstallImage: machineconfig.Installer{Version: b.Contract()}.Ref(),
+		Role: role, Hostname: name, InstallDisk: "/dev/nvme0n1", InstallImage: installer.Spec{Version: b.Contract()}.Default(),
 	}
 	for _, p := range patches {
 		in.Patches = append(in.Patches, machineconfig.Patch{Name: "patch", Data: []byte(p)})
@@ -192,9 +193,9 @@ func TestInstallerOf(t *testing.T) {
 		{"", "", nil},
 		{"registry.example.org:5000/installer:v1.13.0", "", &v1alpha1.Installer{Image: "registry.example.org:5000/installer:v1.13.9"}},
 		{"ghcr.io/siderolabs/installer:v1.13.0", id, &v1alpha1.Installer{Schematic: id}},
-		{"factory.example.org/metal-installer/" + id + ":v1.13.0", id, &v1alpha1.Installer{Schematic: id, Factory: "factory.example.org"}},
+		{"factory.example.org/installer/" + id + ":v1.13.0", id, &v1alpha1.Installer{Schematic: id, Factory: "factory.example.org"}},
 	} {
-		m := Machine{Schematic: tc.schematic, parsed: machineconfig.Input{InstallImage: tc.image}}
+		m := Machine{Image: talos.Image{Schematic: tc.schematic}, parsed: machineconfig.Input{InstallImage: tc.image}}
 		if diff := cmp.Diff(tc.want, installerOf(m, "v1.13.9")); diff != "" {
 			t.Errorf("%s: -want, +got:\n%s", tc.image, diff)
 		}

@@ -139,18 +139,7 @@ func buildCluster(namespace, name string, first Machine, found []Machine) *v1alp
 
 // installerOf returns the installer that keeps the image of a machine. It returns nil for the official image without extensions.
 func installerOf(m Machine, talos string) *v1alpha1.Installer {
-	schematic, image := m.Schematic, machineconfig.Installer{Image: m.parsed.InstallImage}
-	host, rest, _ := strings.Cut(image.Image, "/")
-	switch {
-	case schematic != "" && image.SchematicID() != "" && host != "factory.talos.dev":
-		return &v1alpha1.Installer{Schematic: schematic, Factory: host} // Only a schematic ID can be combined with a factory.
-	case schematic != "":
-		return pins.Installer(schematic, m.Definition)
-	case rest == "" || strings.HasPrefix(image.Image, "ghcr.io/siderolabs/installer:") || image.SchematicID() != "":
-		return nil
-	}
-	tag := machineconfig.ImageVersion(image.Image)
-	return &v1alpha1.Installer{Image: strings.TrimSuffix(strings.TrimSuffix(image.Image, tag), ":") + ":" + talos}
+	return pins.Installer(m.runningImage(), m.Image.Definition, talos)
 }
 
 // commonCertSANs returns the certificate SANs that all machines share. It omits the address of each machine, which the provider adds

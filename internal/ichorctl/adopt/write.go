@@ -66,11 +66,13 @@ func (d *Manifests) summary() []string {
 		changed, len(d.Machines)))
 }
 
-// schematicNotices returns one comment for each schematic that the manifests specify by ID.
+// schematicNotices returns one comment for each schematic that the manifests specify by ID, and for each image that they cannot keep.
 func (d *Manifests) schematicNotices() []string {
 	var all []string
 	for _, m := range d.Machines {
-		all = append(all, pins.Comment(cmp.Or(m.Spec.ForProvider.Installer, d.Cluster.Spec.ForProvider.Installer), m.observed.Definition)...)
+		p := d.Cluster.Spec.ForProvider
+		all = slices.Concat(all, pins.Comment(cmp.Or(m.Spec.ForProvider.Installer, p.Installer), m.observed.Image.Definition),
+			pins.Warning(m.observed.runningImage(), p.Versions.Talos))
 	}
 	slices.Sort(all)
 	return slices.Compact(all)

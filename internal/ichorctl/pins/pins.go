@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/imagefactory"
 	"github.com/maesh/provider-ichor/internal/spec"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // Hardware holds the SMBIOS UUID and the permanent MAC addresses that a machine reports.
@@ -49,13 +49,26 @@ func Identity(all []Hardware, i int) (uuid, hardwareAddress string) {
 	return h.UUID, hardwareAddress
 }
 
-// Installer returns the installer that keeps a schematic: by names if they reproduce the ID, or else by ID. definition is the schematic in
-// YAML. The result is nil if the ID is empty.
-func Installer(id, definition string) *v1alpha1.Installer {
-	if id == "" {
+// Installer returns the installer that keeps an image in a Talos version, or nil if none is needed. It names the customizations if they
+// reproduce the schematic ID. definition is the schematic in YAML.
+func Installer(r installer.Running, definition, version string) *v1alpha1.Installer {
+	kept := installer.Keep(r, version)
+	exact := &v1alpha1.Installer{Image: kept.Image, Schematic: kept.Schematic, Factory: kept.Factory}
+	switch {
+	case *exact == v1alpha1.Installer{}:
 		return nil
+	case kept.Image != "" || kept.Factory != "": // Only a schematic ID can be combined with a factory.
+		return exact
 	}
-	return cmp.Or(spec.InstallerOf(id, definition), &v1alpha1.Installer{Schematic: id})
+	return cmp.Or(spec.InstallerOf(kept.Schematic, definition), exact)
+}
+
+// Warning returns a comment if the provider would install no Talos version with the result of Installer. It returns nil otherwise.
+func Warning(r installer.Running, version string) []string {
+	if _, stop := installer.Select(installer.Keep(r, version), r); stop != nil {
+		return []string{"The provider cannot install or upgrade Talos, because " + stop.Error() + "."}
+	}
+	return nil
 }
 
 // Comment returns a comment that lists the extensions of an installer that has only a schematic ID. It returns nil for other installers.
@@ -65,7 +78,7 @@ func Comment(i *v1alpha1.Installer, definition string) []string {
 	}
 	contents := "has no official extensions"
 	switch names := imagefactory.ExtensionsIn(definition); {
-	case machineconfig.IsPlain(i.Schematic):
+	case installer.IsPlain(i.Schematic):
 		contents = "has no customizations"
 	case definition == "":
 		contents = "has extensions or settings that the machine does not report"

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/imagefactory"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
@@ -30,7 +31,7 @@ func describeUpgrade(from, to source) []string {
 		before = imagefactory.New(observed.Extensions, nil, imagefactory.Overlay{})
 	}
 	switch {
-	case !isAfterNamed && !machineconfig.IsPlain(isID):
+	case !isAfterNamed && !installer.IsPlain(isID):
 		if names := before.Extensions(); len(names) > 0 {
 			lines = append(lines, "# The contents of the new schematic are not known. The previous one has: "+strings.Join(names, ", "))
 		}
@@ -85,12 +86,64 @@ func describeOverlay(o imagefactory.Overlay) string {
 	return o.Name + " from " + o.Image
 }
 
-// nextImage returns the installer image of the next installation or upgrade. It returns an empty string if the image does not change.
-func nextImage(from, to source) string {
-	observed := from.machine.Status.AtProvider.Schematic
-	was, is := spec.Installer(from.cluster, from.machine, ""), spec.Installer(to.cluster, to.machine, "")
-	if image := is.KeepSchematic(cmp.Or(was.SchematicID(), observed)).Ref(); image != was.KeepSchematic(observed).Ref() {
+// patchedImage returns the installer image that a patch sets in the rendered configuration, or an empty string.
+func (s source) patchedImage(config []byte) string {
+	if image := machineconfig.InstallImage(config); image != spec.Installer(s.cluster, s.machine, "").Default() {
 		return image
 	}
 	return ""
+}
+
+// selectImage returns the installer of an installed machine with the rendered configuration.
+func (s source) selectImage(config []byte, running installer.Running) (image string, stop error) {
+	desired := spec.Installer(s.cluster, s.machine, "")
+	desired.Patched = s.patchedImage(config)
+	if running.Factory != "" { // The provider config is not available, and may name this factory.
+		desired.DefaultFactory = running.Factory
+	}
+	return installer.Select(desired, running)
+}
+
+// runningImage returns the image that the machine has reported. Without a status, it assumes that the spec is rolled out.
+func (s source) runningImage(config []byte) installer.Running {
+	at, specified := s.machine.Status.AtProvider, spec.Installer(s.cluster, s.machine, "")
+	r := installer.Running{Schematic: at.Schematic, IsInstalled: true, Configured: machineconfig.InstallImage(config)}
+	if o := at.Image; o != nil {
+		r.Platform, r.SecureBoot, r.Factory, r.Overlay, r.Extension = o.Platform, o.SecureBoot, o.Factory, o.Overlay, o.CustomExtension
+		return r
+	}
+	if r.Schematic = cmp.Or(specified.SchematicID(), r.Schematic); specified.Contents != nil {
+		r.Contents = *specified.Contents
+	}
+	return r
+}
+
+// addImage adds the effect of the installer to the change of a machine. have and want are its configurations.
+func (c *Change) addImage(from, to source, have, want []byte) {
+	running, upgrade := from.runningImage(have), describeUpgrade(from, to)
+	was, _ := from.selectImage(have, running)
+	is, stop := to.selectImage(want, running)
+	var after []string
+	switch {
+	case len(upgrade) > 0 && stop != nil:
+		c.Effect, after = Refused, []string{"# The upgrade stops, because " + stop.Error()}
+	case len(upgrade) > 0 && c.Effect != Refused:
+		c.Effect = Reboots
+	case is == was:
+		return
+	case stop != nil:
+		c.Effect, after = cmp.Or(c.Effect, Deferred), []string{"# The next upgrade stops, because " + stop.Error()}
+	case c.Effect != Reboots:
+		c.Effect, after = cmp.Or(c.Effect, Deferred), []string{"~ installer: " + is + " is used for the next installation or upgrade"}
+	}
+	lines := slices.Concat(upgrade, []string{c.Diff}, after, []string{to.patchedImageNotice(want)})
+	c.Diff = strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n")
+}
+
+// patchedImageNotice returns a comment if a patch sets the installer image. config is nil if it could not be rendered.
+func (s source) patchedImageNotice(config []byte) string {
+	if s.patchedImage(config) == "" {
+		return ""
+	}
+	return "# " + installer.PatchNotice
 }

@@ -205,23 +205,25 @@ func changeOf(name string, before, after ClusterObjects) (Change, error) {
 	case was == nil || before.Cluster == nil:
 		config, err := render(after.source(name))
 		_, unavailable := describeUnread(after.source(name))
-		return Change{Effect: Joins, Diff: patchedDisk(after.source(name), config), Unavailable: unavailable}, ignoreUnread(err)
+		return Change{Effect: Joins, Diff: installNotices(after.source(name), config), Unavailable: unavailable}, ignoreUnread(err)
 	case !was.Spec.ForProvider.Approved && is.Spec.ForProvider.Approved:
 		config, _ := render(after.source(name)) // The validation reports an error.
-		return Change{Effect: Approves, Diff: patchedDisk(after.source(name), config)}, nil
+		return Change{Effect: Approves, Diff: installNotices(after.source(name), config)}, nil
 	}
 	c, err := compareMachine(before.source(name), after.source(name))
 	fields := changedMachineFields(was, is)
 	if c.Effect == "" && !equality.Semantic.DeepEqual(was.Spec.ForProvider.Node, is.Spec.ForProvider.Node) {
 		fields = append(fields, "node") // The provider sets some labels and taints on the Node directly.
 	}
-	if image := nextImage(before.source(name), after.source(name)); c.Effect != Reboots && image != "" {
-		c.Effect, fields = cmp.Or(c.Effect, Deferred), append(fields, "installer: "+image+" is used for the next installation or upgrade")
-	}
 	if len(fields) > 0 {
 		c.Effect, c.Diff = cmp.Or(c.Effect, Settings), strings.TrimSpace(c.Diff+"\n~ "+strings.Join(fields, "\n~ "))
 	}
 	return c, err
+}
+
+// installNotices returns the comments about patches that override the installation. config is nil if it could not be rendered.
+func installNotices(s source, config []byte) string {
+	return strings.TrimSpace(patchedDisk(s, config) + "\n" + s.patchedImageNotice(config))
 }
 
 // machineNames returns all machine names in rollout order, with control plane nodes first.
@@ -269,24 +271,19 @@ func compareMachine(from, to source) (Change, error) {
 	if err != nil {
 		return Change{}, err
 	}
-	upgrade := describeUpgrade(from, to)
 	change.Diff, change.Restarted = is.Explained(), is.Restarts
 	if to.machine.Spec.ForProvider.Role == v1alpha1.RoleWorker { // A worker does not run the control plane components in its configuration.
 		change.Restarted = slices.DeleteFunc(change.Restarted, func(part string) bool {
 			return slices.Contains(machineconfig.ControlPlaneComponents, part)
 		})
 	}
-	if len(upgrade) > 0 {
-		change.Diff = strings.TrimSpace(strings.Join(append(upgrade, change.Diff), "\n"))
-	}
 	switch refusal := refusedVolume(have, want); {
 	case refusal != "":
 		change.Effect, change.Diff = Refused, change.Diff+"\n# "+refusal
-	case len(upgrade) > 0:
-		change.Effect = Reboots
 	case is.NeedsReboot == machineconfig.Yes || !hasUnknownChange:
 		change.Effect = effectOf(is, change.Restarted)
 	}
+	change.addImage(from, to, have, want)
 	return change, nil
 }
 

@@ -254,6 +254,7 @@ func TestBootImageIsKept(t *testing.T) {
 	named := talos.Image{Schematic: s.ID(), Definition: string(s.YAML())}
 	opaque := talos.Image{Schematic: strings.Repeat("b", 64), Definition: named.Definition}
 	plain := talos.Image{Schematic: imagefactory.Schematic{}.ID()}
+	signed := talos.Image{Schematic: plain.Schematic, Factory: "factory.example.org", SecureBoot: true}
 	byName, byID := &v1alpha1.Installer{Extensions: new(s.Extensions())}, &v1alpha1.Installer{Schematic: opaque.Schematic}
 	for name, tc := range map[string]struct {
 		images [2]talos.Image
@@ -264,6 +265,7 @@ func TestBootImageIsKept(t *testing.T) {
 		"Names":     {[2]talos.Image{named, named}, [3]*v1alpha1.Installer{byName}, 0},
 		"ID":        {[2]talos.Image{opaque, opaque}, [3]*v1alpha1.Installer{byID}, 1},
 		"Different": {[2]talos.Image{named, opaque}, [3]*v1alpha1.Installer{nil, byName, byID}, 1},
+		"Signed":    {[2]talos.Image{signed, signed}, [3]*v1alpha1.Installer{{Schematic: plain.Schematic, Factory: signed.Factory}}, 0},
 		"Plain":     {[2]talos.Image{plain, {}}, [3]*v1alpha1.Installer{}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -16,9 +16,11 @@ import (
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/ichorctl/pins"
 	"github.com/maesh/provider-ichor/internal/ichorctl/yamlfile"
 	"github.com/maesh/provider-ichor/internal/spec"
+	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
@@ -147,12 +149,13 @@ func buildMachines(found []Machine, controlPlanes int, hasOwnInstaller bool) []t
 	return all
 }
 
-// installer returns the installer that keeps the customizations of the boot medium, or nil if it has none.
+// installer returns the installer that keeps the customizations and the signer of the boot medium, or nil if none is needed.
 func (m Machine) installer() *v1alpha1.Installer {
-	if machineconfig.IsPlain(m.Image.Schematic) {
+	i := pins.Installer(survey.RunningImage(m.Image), m.Image.Definition, "") // A medium names no image that would need a version.
+	if i == nil || (installer.IsPlain(m.Image.Schematic) && (i.Factory == "" || !m.Image.SecureBoot)) {
 		return nil
 	}
-	return pins.Installer(m.Image.Schematic, m.Image.Definition)
+	return i
 }
 
 // install selects the disk by a stable identifier if possible, because device names can change when a disk is added.
@@ -227,8 +230,11 @@ func Write(t *topology.TalosTopology, found []Machine) ([]byte, error) {
 		}
 	}
 	for _, m := range found {
-		if lines := pins.Comment(m.installer(), m.Image.Definition); len(lines) > 0 && !slices.Contains(comment, lines[0]) {
-			comment = append(comment, lines...)
+		for _, line := range append(pins.Comment(m.installer(), m.Image.Definition),
+			pins.Warning(survey.RunningImage(m.Image), t.Spec.Versions.Talos)...) {
+			if !slices.Contains(comment, line) {
+				comment = append(comment, line)
+			}
 		}
 	}
 	return yamlfile.Write(t, append(comment, yamlfile.EmptyDirNotice)...)

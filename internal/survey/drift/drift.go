@@ -33,8 +33,15 @@ type Detector struct {
 	// Settle is how long a machine is monitored after a change. A kubelet or a static pod may fail only after some time.
 	Settle time.Duration
 
-	// matched maps the UID of a TalosMachine to the digest of the last input that rendered its running configuration.
+	// matched maps the UID of a TalosMachine to its last match.
 	matched sync.Map
+}
+
+// A match is the result of a comparison that found no difference.
+type match struct {
+	input  machineconfig.Digest
+	image  talos.Image
+	notice string
 }
 
 // A Machine is the part of the Talos API that Detect reads in addition to the Subject's observation.
@@ -74,6 +81,8 @@ type Result struct {
 	Contract facts.Known[string]
 	// VersionNotice explains why a machine with the desired configuration runs other versions. KubeletNotice does so for an older kubelet.
 	VersionNotice, KubeletNotice string
+	// ImageNotice describes an installer setting that does not have its intended effect, or is empty.
+	ImageNotice string
 	// Images are the Kubernetes images that the machine must pull now, or nil.
 	Images *Images
 }
@@ -142,7 +151,6 @@ func (c *comparison) run(ctx context.Context) (err error) {
 	if c.result.Contract = facts.Of(""); c.Access.Bundle().Contract() == "" {
 		return c.findContract(ctx)
 	}
-	c.findInstaller()
 	for _, next := range []func(context.Context) error{c.compareActive, c.compareDisk, c.readVolumes, c.planUpgrade, c.compareKubernetes} {
 		if err := next(ctx); err != nil {
 			return err
@@ -206,7 +214,7 @@ func (c *comparison) compareActive(ctx context.Context) error {
 		return err
 	}
 	requested := in.KubernetesVersion
-	if c.FailedPull != "" || c.talos.HasFailedPull(c.Facts) || upgrade.WaitsForChange(c.result.Config.Last, c.record.Kubernetes, requested) {
+	if c.FailedPull != "" || c.hasFailedPull(in) || upgrade.WaitsForChange(c.result.Config.Last, c.record.Kubernetes, requested) {
 		in = c.withRunningKubernetes(in)
 	}
 	c.result.Kubernetes = upgrade.SentVersion(requested, in.KubernetesVersion)
@@ -215,9 +223,13 @@ func (c *comparison) compareActive(ctx context.Context) error {
 		return err
 	}
 	running, desired := c.actual.Active, c.actual.Active
+	image, _ := c.Image.Get()
+	stored, _ := c.matched.Load(c.Machine.GetUID())
+	last, _ := stored.(match)
+	c.result.ImageNotice = last.notice
 	// A match ignores the installer image, but an upgrade needs the desired one.
-	if last, _ := c.matched.Load(c.Machine.GetUID()); last != digest || c.talos.IsDue() {
-		if desired, err = c.render(in); err != nil {
+	if last.input != digest || last.image != image || c.talos.IsDue() || c.result.Config.Last.IsOpenUpgrade() {
+		if desired, c.result.ImageNotice, err = c.renderWithImage(in); err != nil {
 			return err
 		}
 	}
@@ -226,11 +238,17 @@ func (c *comparison) compareActive(ctx context.Context) error {
 		return fmt.Errorf("cannot compare the running configuration: %w", err)
 	}
 	if active.Equal {
-		c.matched.Store(c.Machine.GetUID(), digest)
+		c.matched.Store(c.Machine.GetUID(), match{input: digest, image: image, notice: c.result.ImageNotice})
 	}
 	c.result.Desired, c.result.Diff = desired, facts.Of(active.Explained())
 	const maxDeferred = 3
 	c.result.Deferred = strings.Join(active.Deferred[:min(len(active.Deferred), maxDeferred)], ". ")
+	c.setDifference(active, desired, running)
+	return nil
+}
+
+// setDifference describes the change from the running configuration to the desired one.
+func (c *comparison) setDifference(active machineconfig.Comparison, desired, running []byte) {
 	config := &c.result.Config
 	config.Active, config.Change = facts.Of(active.Equal), c.Access.Bundle().ChangeName(active)
 	config.NeedsReboot = facts.Unknown[bool]("it is unknown whether Talos can apply this change without a reboot")
@@ -239,5 +257,4 @@ func (c *comparison) compareActive(ctx context.Context) error {
 	}
 	config.Drain = !active.Equal && machineconfig.ReplacesKubelet(desired, running)
 	config.Irreversible = !upgrade.SameMinor(machineconfig.APIServerVersion(running), machineconfig.APIServerVersion(desired))
-	return nil
 }

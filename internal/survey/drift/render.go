@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/survey"
@@ -40,31 +41,45 @@ type Subject struct {
 // A RefusedError means that a valid configuration does not fit the boot medium or the hardware of a machine.
 type RefusedError struct{ error }
 
-// FirstConfig returns the configuration for a machine in maintenance mode, or an error if the machine would reject it. Such a machine
-// validates a configuration against the Talos version of its boot medium, not against the version that it installs.
+// FirstConfig returns the configuration for a machine in maintenance mode, or an error if the machine must not receive it. Such a machine
+// validates a configuration against the Talos version that it runs, not against the version that it installs.
 func (s Subject) FirstConfig(ctx context.Context) ([]byte, error) {
 	medium, known := s.Live.TalosVersion.Get()
 	if !known {
 		return nil, fmt.Errorf("cannot configure %q: its Talos version is unknown: %s", s.Machine.GetName(), s.Live.TalosVersion.Why())
 	}
-	desired := upgrade.ForJoin(s.Cluster.DesiredVersions().Talos, s.Cluster.Status.AtProvider.Versions.Talos)
-	config, err := s.Render(ctx, medium)
+	if err := s.installed().Check(); err != nil && s.isInstalled() {
+		return nil, RefusedError{err}
+	}
+	in, err := s.input(ctx, medium, nil)
+	if err != nil {
+		return nil, err
+	}
+	config, err := s.render(in)
 	if err == nil {
 		err = checkMedium(medium, config)
 	}
-	if err == nil {
-		return config, cmp.Or(s.checkStorage(config), s.checkLinks(config))
+	if err != nil {
+		return nil, s.explainRejection(ctx, err)
 	}
-	if upgrade.SameMinor(medium, desired) {
-		return nil, err
+	return config, cmp.Or(s.checkFirstImage(in, config), s.checkStorage(config), s.checkLinks(config))
+}
+
+// explainRejection names the Talos version of the machine as the cause of an error, if the desired version accepts the configuration.
+func (s Subject) explainRejection(ctx context.Context, err error) error {
+	m := s.installed()
+	if upgrade.SameMinor(m.Version, m.Desired) {
+		return err
 	}
-	// The medium is the cause only if the desired Talos version accepts the configuration.
-	if _, otherErr := s.Render(ctx, desired); otherErr != nil {
-		return nil, otherErr
+	if _, otherErr := s.Render(ctx, m.Desired); otherErr != nil {
+		return otherErr
 	}
-	return nil, RefusedError{fmt.Errorf(
+	if s.isInstalled() {
+		return RefusedError{m.Refuse("would reject its configuration: " + err.Error())}
+	}
+	return RefusedError{fmt.Errorf(
 		"the machine runs Talos %s in maintenance mode and would reject its configuration: %w. Boot it from a Talos %s medium",
-		medium, err, desired)}
+		m.Version, err, m.Desired)}
 }
 
 func checkMedium(medium string, config []byte) error {
@@ -94,7 +109,7 @@ func (s Subject) render(in machineconfig.Input) ([]byte, error) {
 
 // input collects the inputs of a configuration. running is nil for a machine in maintenance mode.
 func (s Subject) input(ctx context.Context, version string, running []byte) (machineconfig.Input, error) {
-	in, installer := spec.Input(s.Cluster, s.Machine, s.Access.ImageFactory()), s.installer()
+	in, desired := spec.Input(s.Cluster, s.Machine, s.Access.ImageFactory()), s.installer()
 	if in.Bundle = s.Access.Bundle(); in.Bundle == nil {
 		return in, fmt.Errorf("cannot render the configuration of %q: the provider does not have the PKI of TalosCluster %q",
 			s.Machine.GetName(), s.Cluster.GetName())
@@ -108,43 +123,21 @@ func (s Subject) input(ctx context.Context, version string, running []byte) (mac
 		return in, err
 	}
 	if running == nil {
+		if !s.Image.IsKnown() {
+			return in, fmt.Errorf("cannot choose an installer for %q: its Talos image is unknown: %s. Resumes automatically when the machine "+
+				"reports its image", s.Machine.GetName(), s.Image.Why())
+		}
 		cluster := s.Cluster.Status.AtProvider.Versions
-		booted, _ := s.Image.Get()
-		installer = installer.KeepSchematic(booted.Schematic)
-		installer.Version = upgrade.ForJoin(installer.Version, cluster.Talos)
+		desired.Version = upgrade.ForJoin(desired.Version, cluster.Talos)
 		in.KubernetesVersion = upgrade.ForJoin(in.KubernetesVersion, cluster.Kubernetes)
 		in.KubeletVersion = upgrade.KubeletForJoin(in.KubeletVersion, cluster.Kubernetes)
-		if err := s.checkInstaller(installer); err != nil {
-			return in, err
+		in.InstallImage, _ = installer.Select(desired, s.runningImage()) // FirstConfig checks the rendered image.
+		if s.isInstalled() && s.talosBuild().IsDue() {
+			in.JoinTaint = &machineconfig.Taint{Key: v1alpha1.TaintOutdatedImage, Effect: string(corev1.TaintEffectNoSchedule)}
 		}
 	}
-	in.Given, in.Patches, in.Running, in.InstallImage, in.ContractVersion = last.Kubernetes, patches, running, installer.Ref(), version
+	in.Given, in.Patches, in.Running, in.ContractVersion = last.Kubernetes, patches, running, version
 	return in, nil
-}
-
-// installer returns the installer of the desired Talos version for the platform of the machine.
-func (s Subject) installer() machineconfig.Installer {
-	i := spec.Installer(s.Cluster, s.Machine, s.Access.ImageFactory())
-	image, _ := s.Image.Get()
-	i.Platform, i.SecureBoot = image.Platform, image.SecureBoot
-	return i
-}
-
-// checkInstaller rejects an installer that may be for another platform. The machine would not boot, or would not find its network.
-func (s Subject) checkInstaller(i machineconfig.Installer) error {
-	if !s.Image.IsKnown() {
-		return fmt.Errorf("cannot choose an installer for %q: its Talos image is unknown: %s. Resumes automatically when the machine "+
-			"reports its image",
-			s.Machine.GetName(), s.Image.Why())
-	}
-	if err := i.CheckPlatform(); err != nil {
-		owner := fmt.Sprintf("TalosCluster %q", s.Cluster.GetName())
-		if s.Machine.Spec.ForProvider.Installer != nil {
-			owner = fmt.Sprintf("TalosMachine %q", s.Machine.GetName())
-		}
-		return fmt.Errorf("cannot install Talos with spec.forProvider.installer.image of %s: %w", owner, err)
-	}
-	return nil
 }
 
 // patches reads the patches of the machine in the order in which they apply.

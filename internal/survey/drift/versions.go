@@ -26,6 +26,9 @@ func (s Subject) talosBuild() upgrade.Talos {
 		if !s.installer().ChangesSchematic(image.Schematic) {
 			t.DesiredSchematic = ""
 		}
+		if o := s.Machine.Status.AtProvider.Image; t.DesiredSchematic != "" && o != nil && o.Deferral == spec.Deferral(s.Cluster) {
+			t.WasIgnored = facts.Is(t.Running, t.Desired) && !spec.EarlierInstaller(s.Cluster, s.Machine).ChangesSchematic(image.Schematic)
+		}
 	}
 	return t
 }
@@ -33,19 +36,6 @@ func (s Subject) talosBuild() upgrade.Talos {
 // InstallationOf returns the progress of the upgrade in a change record.
 func InstallationOf(r v1alpha1.ChangeRecord) upgrade.Installation {
 	return upgrade.Installation{BootID: r.BootID, Prepared: r.Prepared, Again: r.Again}
-}
-
-// findInstaller sets the image of an upgrade that is due or in progress.
-func (c *comparison) findInstaller() {
-	t := &c.talos
-	if !t.IsDue() && !c.result.Config.Last.IsOpenUpgrade() {
-		return
-	}
-	i := c.installer()
-	if i.Image == "" && i.Schematic == "" {
-		i.Schematic, _ = t.Schematic.Get() // The machine keeps its extensions.
-	}
-	t.Image, t.ImageVersion, t.ImageErr = i.Ref(), machineconfig.ImageVersion(i.Ref()), i.CheckPlatform()
 }
 
 // planUpgrade reads the remaining inputs of upgrade.Plan.
@@ -56,7 +46,6 @@ func (c *comparison) planUpgrade(ctx context.Context) (err error) {
 			machineconfig.ExperimentalEtcdArgs(c.actual.Active),
 			machineconfig.ExperimentalEtcdArgs(c.result.Desired),
 		)
-		t.LosesKernelArgs = machineconfig.LosesKernelArgs(c.actual.Active)
 	}
 	if config.Active.IsKnown() && config.Last.IsOpenUpgrade() && !last.Prepared && facts.Is(config.BootID, last.BootID) {
 		if last.Ended, err = c.installerEnded(ctx); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
@@ -116,7 +117,7 @@ func renderDeclared(t *testing.T, file string, role v1alpha1.MachineRole, began 
 		t.Fatal(err)
 	}
 	return strings.NewReplacer(
-		machineconfig.Installer{Version: runs.talos}.Ref(),
+		installer.Spec{Version: runs.talos}.Default(),
 		"ghcr.io/siderolabs/installer:(versions.talos)",
 		":"+runs.talos,
 		":(versions.talos)",

@@ -107,11 +107,15 @@ func (in *Input) ownTaints() map[string]string {
 
 // registerTaints returns the taints with which a worker registers its Node. Kubernetes lets a worker set taints only at registration.
 func (in *Input) registerTaints() []any {
-	if in.Role != RoleWorker {
-		return nil
+	var taints []Taint
+	if in.Role == RoleWorker {
+		taints = append(taints, in.NodeTaints...)
+	}
+	if in.JoinTaint != nil {
+		taints = append(taints, *in.JoinTaint)
 	}
 	var all []any
-	for _, t := range in.NodeTaints {
+	for _, t := range taints {
 		all = append(all, map[string]any{"key": t.Key, "value": t.Value, "effect": t.Effect})
 	}
 	return all

@@ -4,18 +4,19 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 )
 
-func TestLosesKernelArgs(t *testing.T) {
-	for config, want := range map[string]bool{
-		"machine: {install: {extraKernelArgs: [console=ttyS1]}}":                           true,
-		"machine: {install: {extraKernelArgs: [console=ttyS1], grubUseUKICmdline: false}}": true,
-		"machine: {install: {extraKernelArgs: [console=ttyS1], grubUseUKICmdline: true}}":  false,
-		"machine: {install: {extraKernelArgs: []}}":                                        false,
-		"machine: {install: {disk: /dev/sda}}":                                             false,
+func TestCmdlineOf(t *testing.T) {
+	for config, want := range map[string]installer.Cmdline{
+		"machine: {install: {extraKernelArgs: [console=ttyS1]}}":              {HasExtraArgs: true, IgnoresImage: true},
+		"machine: {install: {extraKernelArgs: [], grubUseUKICmdline: false}}": {IgnoresImage: true},
+		"machine: {install: {grubUseUKICmdline: true}}":                       {},
+		"machine: {type: worker}":                                             {},
 	} {
-		if got := LosesKernelArgs([]byte(config)); got != want {
-			t.Errorf("LosesKernelArgs(%s) = %v, want %v", config, got, want)
+		if got := CmdlineOf([]byte(config)); got != want {
+			t.Errorf("CmdlineOf(%s) = %+v, want %+v", config, got, want)
 		}
 	}
 }

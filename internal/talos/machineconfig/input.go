@@ -53,6 +53,8 @@ type Input struct {
 	NodeLabels, NodeAnnotations map[string]string
 	// NodeTaints are set on the Node. On a worker they take effect when the Node registers.
 	NodeTaints []Taint
+	// JoinTaint is an additional taint with which the Node of either role registers, or nil.
+	JoinTaint *Taint
 	// Patches lists the patches in the order in which they apply.
 	Patches []Patch
 	// Running is the running configuration, or nil if the machine has none. Kubernetes is not downgraded from the running version, with one

@@ -27,6 +27,7 @@ var speakers = []string{
 	"decide/etcd",
 	"decide/guard",
 	"decide/install",
+	"decide/installer",
 	"decide/operation",
 	"decide/reboot",
 	"decide/rejoin",

@@ -61,6 +61,7 @@ var layout = map[string]layer{
 		imports: []string{"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/step"},
 	},
 	"internal/decide/volume":    {imports: []string{"apis/reasons", "internal/decide/facts", "internal/decide/guard"}},
+	"internal/decide/installer": {imports: []string{"internal/compat"}},
 	"internal/test/fakevolumes": {},
 	"internal/decide/etcd":      {imports: []string{"internal/decide/facts"}},
 	"internal/decide/guard":     {imports: []string{"apis/reasons", "internal/decide/etcd", "internal/decide/facts"}},
@@ -104,6 +105,7 @@ var layout = map[string]layer{
 
 	"internal/survey": {
 		imports: []string{
+			"internal/decide/installer", "internal/imagefactory",
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/connect", "internal/decide/facts",
 			"internal/decide/machinepolicy", "internal/decide/rotation", "internal/decide/upgrade", "internal/decide/volume",
 			"internal/eviction", "internal/kube/consistent", "internal/spec", "internal/talos", "internal/talos/address",
@@ -134,7 +136,7 @@ var layout = map[string]layer{
 	},
 	"internal/talos": {imports: []string{"internal/talos/address", "internal/redact"}, never: noKubernetes},
 	"internal/talos/machineconfig": {
-		imports: []string{"internal/compat", "internal/decide/facts", "internal/redact", "internal/talos/address"},
+		imports: []string{"internal/decide/installer", "internal/compat", "internal/decide/facts", "internal/redact", "internal/talos/address"},
 		never:   both(noKubernetes, noGRPC),
 	},
 	"internal/redact":   {never: both(noKubernetes, noTalosAPI)},
@@ -142,6 +144,7 @@ var layout = map[string]layer{
 	"internal/compat":   {never: both(noKubernetes, both(noTalosAPI, noGRPC))},
 	"internal/spec": {
 		imports: []string{
+			"apis/topology/v1alpha1", "internal/decide/installer",
 			"apis/v1alpha1", "internal/decide/step", "internal/imagefactory", "internal/schedule", "internal/talos/address",
 			"internal/talos/machineconfig",
 		},
@@ -164,6 +167,7 @@ var layout = map[string]layer{
 	"internal/version":         {},
 	"internal/validation": {
 		imports: []string{
+			"internal/decide/installer",
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/machineclass", "internal/spec",
 			"internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster",
 		},
@@ -256,6 +260,7 @@ var layout = map[string]layer{
 	"internal/kube/optimistic": {never: noTalosAPI},
 	"internal/survey/drift": {
 		imports: []string{
+			"internal/decide/installer",
 			"apis/reasons", "apis/v1alpha1", "internal/connect", "internal/decide/configure", "internal/decide/facts", "internal/decide/upgrade",
 			"internal/decide/link", "internal/decide/volume", "internal/eviction", "internal/spec", "internal/survey", "internal/talos",
 			"internal/talos/address", "internal/talos/machineconfig",
@@ -423,6 +428,7 @@ var layout = map[string]layer{
 	},
 	"internal/ichorctl/adopt": {
 		imports: []string{
+			"internal/decide/installer", "internal/survey",
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/ichorctl/pins", "internal/ichorctl/yamlfile",
 			"internal/spec", "internal/talos", "internal/talos/address", "internal/talos/machineconfig",
 		},
@@ -430,6 +436,7 @@ var layout = map[string]layer{
 	},
 	"internal/ichorctl/scaffold": {
 		imports: []string{
+			"internal/decide/installer", "internal/survey",
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/ichorctl/pins", "internal/ichorctl/yamlfile",
 			"internal/spec", "internal/talos", "internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster",
 		},
@@ -441,6 +448,7 @@ var layout = map[string]layer{
 	},
 	"internal/ichorctl/preview": {
 		imports: []string{
+			"internal/decide/installer",
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/decide/volume", "internal/imagefactory",
 			"internal/machineclass", "internal/spec", "internal/talos/address", "internal/talos/machineconfig",
 			"internal/topology/roster", "internal/validation", "package",
@@ -448,7 +456,7 @@ var layout = map[string]layer{
 		never: both(noTalosAPI, noReconcile),
 	},
 	"internal/ichorctl/pins": {
-		imports: []string{"apis/v1alpha1", "internal/imagefactory", "internal/spec", "internal/talos/machineconfig"},
+		imports: []string{"internal/decide/installer", "apis/v1alpha1", "internal/imagefactory", "internal/spec"},
 		never:   both(noTalosAPI, noReconcile),
 	},
 	"internal/ichorctl/ui":       {imports: []string{"internal/ichorctl/view"}, never: both(noTalosAPI, noReconcile)},

@@ -107,7 +107,7 @@ func (a API) read(op string) (s kit.State, err error) {
 		}
 		s = kit.State{
 			UUID: m.UUID, HardwareAddresses: m.HardwareAddresses, BootID: m.bootID(), Nodename: m.Hostname(), Version: m.Talos,
-			Image:  talos.Image{Schematic: m.Schematic, Platform: m.Platform},
+			Image:  m.image(),
 			Config: kit.Config(m.Active, m.Persistent, m.saved, m.tried), Volumes: m.volumes(), Pods: m.Pods, Kubelet: m.Kubelet,
 			Disks: m.Disks, SystemDisk: m.SystemDisk, Links: m.links(),
 			Service: m.etcdService(), Data: m.Database.Leftover, Alarms: slices.Clone(m.cluster.Alarms), Manifests: m.cluster.Manifests,
@@ -294,7 +294,7 @@ func (a API) Shutdown(context.Context) error {
 func (a API) Rollback(context.Context) error {
 	return a.change("Rollback", func() {
 		if a.m.Stage = Rebooting; a.m.Next != "" {
-			a.m.Earlier, a.m.Next = a.m.Next, ""
+			a.m.Earlier, a.m.Next, a.m.isInstalled = a.m.Next, "", false
 		} else {
 			a.m.Next = a.m.Earlier
 		}
@@ -375,7 +375,7 @@ func (a API) install(image string) error {
 	if a.m.Rejects != "" {
 		return a.fail("install a new Talos version", talos.Rejected, a.m.Rejects)
 	}
-	a.m.Next, a.m.Image = image[strings.LastIndex(image, ":")+1:], image
+	a.m.Next, a.m.Image, a.m.isInstalled = image[strings.LastIndex(image, ":")+1:], image, true
 	return nil
 }
 

@@ -215,10 +215,11 @@ func (c *Cluster) Join(name string, controlPlane bool) *Machine {
 func (c *Cluster) AddNode(m *Machine) { c.RegisterNode(m.Name, m.UUID) }
 
 // RegisterNode adds a ready Node.
-func (c *Cluster) RegisterNode(name, uuid string) {
+func (c *Cluster) RegisterNode(name, uuid string, taints ...corev1.Taint) {
 	c.t.Helper()
 	node := &corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Spec:       corev1.NodeSpec{Taints: taints},
 		Status: corev1.NodeStatus{
 			NodeInfo:   corev1.NodeSystemInfo{SystemUUID: uuid, KubeletVersion: c.KubeletVersion},
 			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},

@@ -197,7 +197,7 @@ func (m *Machine) joinGradually() {
 	}
 	m.Stage = Running
 	if m.Active != nil && c.HasQuorum() && c.Node(m.Hostname()) == nil {
-		c.RegisterNode(m.Hostname(), m.UUID)
+		c.RegisterNode(m.Hostname(), m.UUID, m.joinTaints()...)
 	}
 }
 

@@ -29,30 +29,32 @@ type Machine struct {
 	Name, Address, UUID string
 	MaintenanceAddress  string // replaces Address in maintenance mode
 	// HardwareAddresses, if set, also make the kubelet keep the machine ID and the boot ID of its Node up to date.
-	HardwareAddresses   []string
-	FirmwareUUID        string // the UUID that the kubelet reports, if META overrides it
-	Nodename            string // overrides the configured hostname
-	ControlPlane        bool   // overrides the configured role
-	Fingerprint         string // of the maintenance mode certificate
-	Boots               int
-	Stage               string
-	Active, Persistent  []byte             // configurations; nil in maintenance mode
-	Talos, Earlier      string             // the running version and the previous version
-	Next                string             // the version of the next boot, if it differs
-	Schematic, Platform string             // of the running image
-	Image               string             // the last installed image
-	Storage             *fakevolumes.Disks // nil until FormatVolumes
-	Disks               []talos.Disk
-	SystemDisk          string            // in maintenance mode
-	VirtualIP           netip.Addr        // the virtual IP that the machine holds
-	PodStatusDelay      int               // the number of Settle calls until Talos has the status of the static pods again
-	Pods                []talos.StaticPod // overrides the static pods
-	Kubelet             talos.Kubelet
-	Member              uint64 // the etcd member whose data is on the disk; zero if none
-	Database            Database
-	Unused              int64  // bytes of the database, in addition to 1000 bytes in use
-	Snapshot            string // the uploaded etcd snapshot
-	Questions, Leaves   int    // the number of completed reads, and of started LeaveEtcd calls
+	HardwareAddresses  []string
+	FirmwareUUID       string // the UUID that the kubelet reports, if META overrides it
+	Nodename           string // overrides the configured hostname
+	ControlPlane       bool   // overrides the configured role
+	Fingerprint        string // of the maintenance mode certificate
+	Boots              int
+	Stage              string
+	Active, Persistent []byte             // configurations; nil in maintenance mode
+	Talos, Earlier     string             // the running version and the previous version
+	Next               string             // the version of the next boot, if it differs
+	Schematic          string             // of the running image
+	Booted             talos.Image        // the other properties of the running image
+	GRUB               bool               // boots without systemd-boot
+	Image              string             // the last installed image
+	Storage            *fakevolumes.Disks // nil until FormatVolumes
+	Disks              []talos.Disk
+	SystemDisk         string            // in maintenance mode
+	VirtualIP          netip.Addr        // the virtual IP that the machine holds
+	PodStatusDelay     int               // the number of Settle calls until Talos has the status of the static pods again
+	Pods               []talos.StaticPod // overrides the static pods
+	Kubelet            talos.Kubelet
+	Member             uint64 // the etcd member whose data is on the disk; zero if none
+	Database           Database
+	Unused             int64  // bytes of the database, in addition to 1000 bytes in use
+	Snapshot           string // the uploaded etcd snapshot
+	Questions, Leaves  int    // the number of completed reads, and of started LeaveEtcd calls
 
 	// Faults of the Talos API.
 	Unreachable    bool
@@ -102,6 +104,7 @@ type Machine struct {
 	before       *Machine // the state before a tried configuration; nil outside try mode
 	revertAt     time.Time
 	wipes        int
+	isInstalled  bool   // whether Next stands for Image
 	saved, tried bool   // whether a configuration was saved, or tried, since the last boot
 	opened       []byte // the configuration that Storage has applied
 	identified   []byte // the configuration that identity was parsed from
@@ -213,7 +216,9 @@ func (m *Machine) finishReset() {
 func (m *Machine) boot() {
 	if m.Next != "" && !m.FallsBack {
 		m.Talos, m.Earlier = m.Next, m.Talos
+		m.bootImage()
 	}
+	m.isInstalled = false
 	m.Next, m.Stage, m.Etcd = "", Running, talos.Service{}
 	if m.cluster.isDetailed() {
 		m.Stage = Booting

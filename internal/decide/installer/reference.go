@@ -1,0 +1,74 @@
+package installer
+
+import (
+	"cmp"
+	"strings"
+)
+
+const (
+	// OfficialFactory is the host of the public Image Factory.
+	OfficialFactory = "factory.talos.dev"
+	// stockRepository has the installers without customizations up to Talos 1.13. They are built for metal, without Secure Boot.
+	stockRepository = "ghcr.io/siderolabs/installer"
+	// plainSchematic has no customizations. The official factory has it, but other factories may not.
+	plainSchematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
+
+	metal = "metal"
+)
+
+// IsPlain reports whether a schematic ID stands for an image without customizations.
+func IsPlain(schematic string) bool { return schematic == "" || schematic == plainSchematic }
+
+// A reference is what the name of an installer image reveals about it.
+type reference struct {
+	repository, tag string
+	hasDigest       bool
+	// factory and schematic are set for the image of a factory.
+	factory, schematic string
+	// name is the result of nameFor, or empty if the platform is unknown. omitsPlatform is true if a factory infers the platform.
+	name          string
+	omitsPlatform bool
+}
+
+// nameFor returns the name that a factory uses for the installer of a platform.
+func nameFor(platform string, secureBoot bool) string {
+	name := strings.ToLower(cmp.Or(platform, metal)) + "-installer"
+	if secureBoot {
+		name += "-secureboot"
+	}
+	return name
+}
+
+func parse(image string) reference {
+	var r reference
+	r.repository, _, r.hasDigest = strings.Cut(image, "@")
+	if colon := strings.LastIndexByte(r.repository, ':'); colon > strings.LastIndexByte(r.repository, '/') {
+		r.repository, r.tag = r.repository[:colon], r.repository[colon+1:]
+	}
+	if r.repository == stockRepository {
+		r.name = nameFor(metal, false)
+		return r
+	}
+	parent, id := cutLast(r.repository)
+	factory, name := cutLast(parent)
+	kind, secureBoot := strings.CutSuffix(name, "-secureboot")
+	platform, isInstaller := strings.CutSuffix("-"+kind, "-installer")
+	if isInstaller && factory != "" && len(id) == len(plainSchematic) && strings.Trim(id, "0123456789abcdef") == "" {
+		r.factory, r.schematic, r.name, r.omitsPlatform = factory, id, nameFor(strings.TrimPrefix(platform, "-"), secureBoot), platform == ""
+	}
+	return r
+}
+
+// cutLast splits a repository before its last element.
+func cutLast(repository string) (parent, last string) {
+	i := strings.LastIndexByte(repository, '/')
+	return repository[:max(i, 0)], repository[i+1:]
+}
+
+func (r reference) isStock() bool { return r.repository == stockRepository }
+
+// isCustom reports whether the image is neither the stock installer nor from a factory.
+func (r reference) isCustom() bool { return r.repository != "" && r.name == "" }
+
+// OmitsPlatform reports whether an image has one of the factory names installer and installer-secureboot.
+func OmitsPlatform(image string) bool { return parse(image).omitsPlatform }

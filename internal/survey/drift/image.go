@@ -1,0 +1,90 @@
+package drift
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
+	"github.com/maesh/provider-ichor/internal/decide/upgrade"
+	"github.com/maesh/provider-ichor/internal/spec"
+	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+)
+
+func (s Subject) installer() installer.Spec {
+	return spec.Installer(s.Cluster, s.Machine, s.Access.ImageFactory())
+}
+
+// isInstalled reports whether Talos is on a disk. If the disks are unknown, checkStorage refuses a first configuration.
+func (s Subject) isInstalled() bool {
+	disks, _ := s.Disks.Get()
+	return s.Live.Mode == facts.Configured || disks.System != ""
+}
+
+func (s Subject) runningImage() installer.Running {
+	image, _ := s.Image.Get()
+	r := survey.RunningImage(image)
+	r.IsInstalled = s.isInstalled()
+	return r
+}
+
+// installed describes a machine in maintenance mode, on the assumption that it is installed.
+func (s Subject) installed() upgrade.Installed {
+	version, _ := s.Live.TalosVersion.Get()
+	t, cluster := s.talosBuild(), s.Cluster.Status.AtProvider.Versions.Talos
+	return upgrade.Installed{
+		Version: version, Desired: upgrade.ForJoin(t.Desired, cluster), Cluster: cluster,
+		IsControlPlane: s.Machine.Spec.ForProvider.Role == v1alpha1.RoleControlPlane, ChangesSchematic: t.DesiredSchematic != "",
+	}
+}
+
+// checkFirstImage checks the installer that a machine runs for its first configuration, or in the upgrade that follows it.
+func (s Subject) checkFirstImage(in machineconfig.Input, config []byte) error {
+	if s.isInstalled() && in.JoinTaint == nil {
+		return nil
+	}
+	desired := s.installer()
+	desired.Patched, desired.IgnoresKernelArgs = in.PatchedImage(config), machineconfig.CmdlineOf(config).IgnoresImage
+	if _, err := installer.Select(desired, s.runningImage()); err != nil {
+		return RefusedError{fmt.Errorf("cannot install Talos: %w", err)}
+	}
+	return nil
+}
+
+// hasFailedPull reports whether a machine has failed to pull the installer that this machine needs.
+func (c *comparison) hasFailedPull(in machineconfig.Input) bool {
+	if !c.talos.IsDue() || !slices.ContainsFunc(c.Facts.Machines, func(m facts.Machine) bool { return m.Config.PullFailed != "" }) {
+		return false
+	}
+	_, _, _ = c.renderWithImage(in) // It selects the installer. The comparison renders again, and reports an error.
+	return c.talos.HasFailedPull(c.Facts)
+}
+
+// renderWithImage renders the desired configuration of a running machine, selects the installer of its next upgrade, and returns the
+// notice about its image.
+func (c *comparison) renderWithImage(in machineconfig.Input) (config []byte, notice string, err error) {
+	desired, running := c.installer(), c.runningImage()
+	running.Configured = machineconfig.InstallImage(c.actual.Active)
+	in.InstallImage, _ = installer.Select(desired, running) // A patch may still replace the image.
+	c.talos.Image = in.InstallImage
+	if config, err = c.render(in); err != nil {
+		return nil, "", err
+	}
+	have, want := machineconfig.CmdlineOf(c.actual.Active), machineconfig.CmdlineOf(config)
+	desired.Patched, desired.IgnoresKernelArgs = in.PatchedImage(config), want.IgnoresImage
+	if c.talos.Image, c.talos.ImageErr = installer.Select(desired, running); c.talos.ImageErr != nil && desired.Patched == "" {
+		in.InstallImage = cmp.Or(running.Configured, in.InstallImage) // The configuration may be the only record of a custom image.
+		if config, err = c.render(in); err != nil {
+			return nil, "", err
+		}
+	}
+	c.talos.NeedsConfig = have.IgnoresImage && desired.AddsGRUBArgs(running)
+	c.talos.LosesKernelArgs = have.HasExtraArgs && have.IgnoresImage
+	if notice = installer.KernelArgsNotice(running, want); notice == "" && desired.Patched != "" {
+		notice = installer.PatchNotice
+	}
+	return config, notice, nil
+}

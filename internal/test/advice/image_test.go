@@ -1,0 +1,231 @@
+package advice
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/spec"
+	"github.com/maesh/provider-ichor/internal/talos"
+)
+
+const (
+	nextTalos       = "v1.13.10"
+	customInstaller = "registry.example.org/installer:" + nextTalos
+	usesImageArgs   = "machine: {install: {grubUseUKICmdline: true}}"
+	ignoresArgs     = "machine: {install: {grubUseUKICmdline: false}}"
+)
+
+var schematicA, schematicB = strings.Repeat("a", 64), strings.Repeat("b", 64)
+
+// booted returns a cluster whose worker runs an image, and has the given steps applied.
+func booted(schematic string, image talos.Image, steps ...func(*world, string)) func(*world) {
+	return func(w *world) {
+		w.grown(1, "cp-1", "w-1")
+		w.useFactory()
+		w.allowFactory()
+		w.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.Rollout.AcceptDowntime = true })
+		w.box("w-1").Schematic, w.box("w-1").Booted = schematic, image
+		for _, step := range steps {
+			step(w, "")
+		}
+		w.restart() // The provider reads the image once per boot.
+	}
+}
+
+func upgradeTalos(w *world, _ string) { w.talos(nextTalos) }
+func useGRUB(w *world, _ string)      { w.box("w-1").GRUB = true }
+
+func setInstaller(i *v1alpha1.Installer) func(*world, string) {
+	return func(w *world, _ string) {
+		w.editMachine("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Installer = i })
+	}
+}
+
+func setPatch(text string) func(*world, string) {
+	return func(w *world, _ string) {
+		w.editMachine("w-1", func(m *v1alpha1.TalosMachine) {
+			if m.Spec.ForProvider.ConfigPatches = nil; text != "" {
+				m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{{Inline: text}}
+			}
+		})
+	}
+}
+
+func inOrder(steps ...func(*world, string)) func(*world, string) {
+	return func(w *world, told string) {
+		for _, step := range steps {
+			step(w, told)
+		}
+	}
+}
+
+func awaitPatch(part string) func(*world, string) {
+	return func(w *world, _ string) {
+		w.await("w-1 has the patch", func(w *world) bool { return strings.Contains(string(w.box("w-1").Active), part) && applied("w-1")(w) })
+	}
+}
+
+// installedFrom reports whether the worker has completed an upgrade with an installer whose name contains part.
+func installedFrom(part string) func(*world) bool {
+	return func(w *world) bool {
+		b := w.box("w-1")
+		return strings.Contains(b.Image, part) && b.Next == "" && runsTalos("w-1")(w)
+	}
+}
+
+var quiet = &v1alpha1.Installer{KernelArgs: &[]string{"quiet"}}
+
+// imageStories follow the messages about an installer that would lose a part of the running image, or have no effect.
+var imageStories = []story{
+	{
+		name: "SelfBuilt", begin: booted("", talos.Image{Extension: "driver"}, upgradeTalos), told: configOf("w-1"),
+		ways: []follow{
+			{
+				words: "Set installer.image to your installer for Talos " + nextTalos,
+				do:    setInstaller(&v1alpha1.Installer{Image: customInstaller}), ends: installedFrom(customInstaller),
+			},
+			{
+				words: "Or set installer.extensions, which may be empty, to switch to an official image",
+				do:    setInstaller(&v1alpha1.Installer{Extensions: &[]string{}}), ends: installedFrom(factoryHost),
+			},
+		},
+	},
+	{
+		name: "UnknownSigner", begin: booted(schematicA, talos.Image{SecureBoot: true}, upgradeTalos), told: configOf("w-1"),
+		ways: []follow{
+			{
+				words: "Set installer.image to a signed installer",
+				do:    setInstaller(&v1alpha1.Installer{Image: customInstaller}), ends: installedFrom(customInstaller),
+			},
+			{
+				words: "Or set installer.schematic to " + schematicA + " with the installer.factory that has signed the running image",
+				do:    setInstaller(&v1alpha1.Installer{Schematic: schematicA, Factory: "signer.example.org"}),
+				ends:  installedFrom("signer.example.org/metal-installer-secureboot/" + schematicA),
+			},
+		},
+	},
+	{
+		name: "OtherPlatform", told: configOf("w-1"), ends: installedFrom("/nocloud-installer/" + schematicB),
+		begin: booted(schematicA, talos.Image{Platform: "nocloud"},
+			setInstaller(&v1alpha1.Installer{Image: factoryHost + "/installer/" + schematicB + ":" + talosVersion})),
+		ways: []follow{{words: "Set installer.schematic instead of the image", do: setInstaller(&v1alpha1.Installer{Schematic: schematicB})}},
+	},
+	{
+		name: "OverlayLost", told: configOf("w-1"), ends: installedFrom(factoryHost),
+		begin: booted(schematicA, talos.Image{Definition: "overlay: {name: rpi_generic}"},
+			setInstaller(&v1alpha1.Installer{Extensions: &[]string{"i915"}})),
+		ways: []follow{
+			{words: "Add installer.overlay", do: setInstaller(&v1alpha1.Installer{
+				Extensions: &[]string{"i915"}, Overlay: &v1alpha1.InstallerOverlay{Name: "rpi_generic", Image: "siderolabs/sbc-raspberrypi"},
+			})},
+			{words: "Or set installer.schematic to the ID of an image without it", do: setInstaller(&v1alpha1.Installer{Schematic: schematicB})},
+		},
+	},
+	{
+		name: "NewArgsIgnored", told: configOf("w-1"),
+		begin: booted("", talos.Image{}, useGRUB, setPatch(ignoresArgs), awaitPatch("grubUseUKICmdline: false"), setInstaller(quiet)),
+		ways: []follow{
+			{words: "Set machine.install.grubUseUKICmdline to true in a patch", ends: installedFrom(factoryHost), do: func(w *world, _ string) {
+				once(w.box("w-1"), "InstallTalos", func(b *box) {
+					if !strings.Contains(string(b.Active), "grubUseUKICmdline: true") {
+						w.t.Error("the installer ran before the machine had the patch")
+					}
+				})
+				setPatch(usesImageArgs)(w, "")
+			}},
+			{words: "Or remove installer.kernelArgs", do: setInstaller(nil), ends: applied("w-1")},
+		},
+	},
+	{
+		name: "RunningArgsIgnored", told: configOf("w-1"), ends: hasNoImageNotice("GRUB"),
+		begin: booted(schematicA, talos.Image{Definition: "customization: {extraKernelArgs: [quiet]}"}, useGRUB, setPatch(ignoresArgs)),
+		ways:  []follow{{words: "Set machine.install.grubUseUKICmdline to true in a patch before the next upgrade", do: setPatch(usesImageArgs)}},
+	},
+	{
+		name: "ExtraArgsIgnored", told: configOf("w-1"),
+		begin: booted("", talos.Image{}, setPatch("machine: {install: {grubUseUKICmdline: false, extraKernelArgs: [quiet]}}")),
+		ends:  func(w *world) bool { return installedFrom(factoryHost)(w) && hasNoImageNotice("systemd-boot")(w) },
+		ways:  []follow{{words: "Use installer.kernelArgs instead", do: inOrder(setPatch(""), setInstaller(quiet))}},
+	},
+	{
+		name: "PatchedImage", told: configOf("w-1"), ends: installedFrom(schematicB),
+		begin: booted(schematicA, talos.Image{}, setPatch("machine: {install: {image: '"+factoryHost+"/installer/"+schematicB+":v1.13.9'}}")),
+		ways: []follow{{
+			words: "Set installer.image or installer.schematic instead",
+			do:    inOrder(setPatch(""), setInstaller(&v1alpha1.Installer{Schematic: schematicB})),
+		}},
+	},
+	{
+		name: "IgnoredByEarlierRelease", told: configOf("w-1"), ends: installedFrom(schematicB),
+		begin: booted(schematicA, talos.Image{}, func(w *world, _ string) {
+			m := w.machine("w-1")
+			m.Status.AtProvider.Image = nil
+			w.must(w.Status().Update(w.t.Context(), m))
+		}, setInstaller(&v1alpha1.Installer{Image: factoryHost + "/installer/" + schematicB + ":" + talosVersion})),
+		ways: []follow{{words: "set the annotation ichor.maesh.dev/retry of TalosCluster prod to a new value", do: func(w *world, _ string) {
+			w.expectUntouched("w-1")
+			w.annotateCluster(v1alpha1.AnnotationRetry, "1")
+		}}},
+	},
+}
+
+func hasNoImageNotice(word string) func(*world) bool {
+	return func(w *world) bool { return applied("w-1")(w) && !strings.Contains(configOf("w-1")(w), word) }
+}
+
+// TestUpgradeKeepsCustomRepository covers an image that only a patch names, or only the running configuration.
+func TestUpgradeKeepsCustomRepository(t *testing.T) {
+	w := newWorld(t)
+	booted("", talos.Image{}, setPatch("machine: {install: {image: '"+customInstaller+"'}, sysctls: {vm.swappiness: '1'}}"),
+		awaitPatch(customInstaller), upgradeTalos)(w)
+	w.await("w-1 has the image of the patch", installedFrom(customInstaller))
+
+	setPatch("")(w, "")
+	w.await("the sysctl is removed", func(w *world) bool {
+		return !strings.Contains(string(w.box("w-1").Active), "swappiness") && applied("w-1")(w)
+	})
+	w.talos("v1.13.11")
+	w.await("the upgrade stops", func(w *world) bool {
+		return strings.Contains(configOf("w-1")(w), "is from registry.example.org/installer")
+	})
+	w.expectUntouched("w-1")
+}
+
+// addInstalled adds the worker w-2, which has a Talos version on its disk.
+func addInstalled(version string) func(*world) {
+	return func(w *world) {
+		w.grown(1, "cp-1", "w-1")
+		b := w.AddUnconfigured("w-2")
+		b.Talos, b.SystemDisk = version, "/dev/sda"
+		w.declare(b)
+	}
+}
+
+// installedStories follow the messages for a machine that skips the installer.
+var installedStories = []story{
+	{
+		name: "NewerOnDisk", begin: addInstalled("v1.14.1"), told: configOf("w-2"), ends: ready("w-2"),
+		ways: []follow{
+			{words: "Wipe it with the Reset entry in the boot menu of a Talos " + talosVersion + " ISO", do: func(w *world, _ string) {
+				if b := w.box("w-2"); b.Persistent != nil {
+					w.t.Error("the machine has received its configuration")
+				}
+				w.box("w-2").Talos, w.box("w-2").SystemDisk = talosVersion, ""
+			}},
+			{words: "Or replace its disk image with one of that version", do: func(w *world, _ string) { w.box("w-2").Talos = talosVersion }},
+		},
+	},
+	{
+		name: "OlderOnDisk", told: readyOf("w-2"),
+		begin: func(w *world) { addInstalled("v1.13.8")(w); w.pause("later") },
+		ends: func(w *world) bool {
+			isTainted := spec.AwaitsImage(w.Node("w-2"))
+			if !isTainted && w.box("w-2").Talos != talosVersion {
+				w.t.Fatalf("the Node takes workloads before the upgrade:\n%s", w.state())
+			}
+			return !isTainted && ready("w-2")(w) && runsTalos("w-2")(w)
+		},
+		ways: []follow{{words: "Resumes automatically after the upgrade that ConfigApplied describes", do: func(w *world, _ string) { w.pause("") }}},
+	},
+}

@@ -1,0 +1,38 @@
+package fakecluster
+
+import (
+	"bytes"
+	"regexp"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/talos"
+)
+
+var schematicInImage = regexp.MustCompile(`installer(?:-secureboot)?/([0-9a-f]{64}):`)
+
+func (m *Machine) image() talos.Image {
+	i := m.Booted
+	i.Schematic, i.SystemdBoot = m.Schematic, !m.GRUB
+	return i
+}
+
+// bootImage gives the machine the schematic of the installed image.
+func (m *Machine) bootImage() {
+	if !m.isInstalled {
+		return
+	}
+	m.Schematic = ""
+	if found := schematicInImage.FindStringSubmatch(m.Image); found != nil {
+		m.Schematic = found[1]
+	}
+}
+
+// joinTaints returns the provider's own taint if the configuration has it. Other taints are not simulated.
+func (m *Machine) joinTaints() []corev1.Taint {
+	if !bytes.Contains(m.Active, []byte(v1alpha1.TaintOutdatedImage)) {
+		return nil
+	}
+	return []corev1.Taint{{Key: v1alpha1.TaintOutdatedImage, Effect: corev1.TaintEffectNoSchedule}}
+}
