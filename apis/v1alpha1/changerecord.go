@@ -61,9 +61,12 @@ type ChangeRecord struct {
 	Again bool `json:"again,omitempty"`
 	// Withdrawn is true if the provider may have sent a rollback, so that the machine does not boot the installed version.
 	Withdrawn bool `json:"withdrawn,omitempty"`
+	// BootEntry is the default entry of systemd-boot before the installation. It is empty if there was none.
+	BootEntry string `json:"bootEntry,omitempty"`
 	// Deferred describes the changed settings that take effect later, such as at the next upgrade.
 	Deferred string `json:"deferred,omitempty"`
-	// Why is the error message of the installer, if the installation failed.
+	// Why is the error message of the installer, if the installation failed. Outcome stays empty while the default boot entry may
+	// differ from the running image.
 	Why string `json:"why,omitempty"`
 }
 

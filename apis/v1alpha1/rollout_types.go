@@ -27,6 +27,15 @@ type Rollout struct {
 	// +optional
 	AcceptDowntime bool `json:"acceptDowntime,omitempty"`
 
+	// RebootMode selects how the provider reboots machines. A reboot with kexec is faster, but does not prove that the firmware and the boot
+	// loader can start the machine. Talos uses kexec only if the machine supports it, and chooses the mode of a rollback or a reset itself.
+	//
+	//   - Auto: the first machine that gets an installer reboots through its firmware. All other reboots use kexec. This is the default.
+	//   - PowerCycle: every reboot passes through the firmware.
+	//   - Kexec: every reboot uses kexec.
+	// +optional
+	RebootMode RebootMode `json:"rebootMode,omitempty"`
+
 	// SyncUserManifests also applies the inline and extra manifests of the machine configuration after each upgrade. This overwrites
 	// changes that Helm or another tool has made to those objects. Default: false, which applies only the manifests of Talos, such as
 	// CoreDNS, kube-proxy and Flannel.
@@ -47,6 +56,17 @@ type Rollout struct {
 	// +kubebuilder:validation:MaxItems=16
 	Checks []RolloutCheck `json:"checks,omitempty"`
 }
+
+// A RebootMode selects how the provider reboots machines.
+// +kubebuilder:validation:Enum=Auto;PowerCycle;Kexec
+type RebootMode string
+
+// Reboot modes. See Rollout.RebootMode.
+const (
+	RebootAuto       RebootMode = "Auto"
+	RebootPowerCycle RebootMode = "PowerCycle"
+	RebootKexec      RebootMode = "Kexec"
+)
 
 // A RolloutCheck is a CEL condition on objects in the workload cluster.
 // +kubebuilder:validation:XValidation:rule="has(self.apiVersion) && has(self.kind) && has(self.expression)",message="apiVersion, kind and expression must be set, such as apiVersion: ceph.rook.io/v1, kind: CephCluster and expression: object.status.ceph.health == 'HEALTH_OK'"

@@ -189,6 +189,9 @@ func recordAfter(s step.Step, last, given v1alpha1.ChangeRecord) v1alpha1.Change
 	switch s {
 	case step.RecordFailure:
 		last.Outcome = v1alpha1.ChangeReverted
+		if last.Why != "" { // The default boot entry is the running image, so the installer may run again in this boot.
+			last.BootID, last.Prepared = "", false
+		}
 	case step.Discard:
 		return v1alpha1.ChangeRecord{}
 	case step.Postpone:

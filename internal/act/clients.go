@@ -33,6 +33,8 @@ type Machine interface {
 	Volumes(ctx context.Context) ([]talos.Volume, error)
 	// InstallerRuns reports whether an installer is running, regardless of which client started it.
 	InstallerRuns(ctx context.Context) (bool, error)
+	// DefaultBootEntry reads the name of the image that systemd-boot starts next.
+	DefaultBootEntry(ctx context.Context) (string, error)
 	// Snapshot streams the database of the machine's etcd member, followed by its hash.
 	Snapshot(ctx context.Context, to io.Writer) error
 	// EtcdDatabase streams the database file of the machine's etcd member.

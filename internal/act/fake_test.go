@@ -121,7 +121,9 @@ func (m *fakeMachine) Reset(_ context.Context, o talos.ResetOptions) error {
 
 func (m *fakeMachine) Manifests(context.Context) ([]talos.Manifest, error) { return m.carries, m.err }
 
-func (m *fakeMachine) Reboot(context.Context) error { m.addf("reboot"); return m.err }
+func (m *fakeMachine) Reboot(context.Context, talos.RebootMode) error { m.addf("reboot"); return m.err }
+
+func (m *fakeMachine) DefaultBootEntry(context.Context) (string, error) { return "", nil }
 
 func (m *fakeMachine) Defragment(context.Context) error { m.addf("defragment"); return m.err }
 
@@ -149,7 +151,7 @@ func (m *fakeMachine) InstallTalos(_ context.Context, image string) error {
 	return m.err
 }
 
-func (m *fakeMachine) UpgradeTalos(ctx context.Context, image string) error {
+func (m *fakeMachine) UpgradeTalos(ctx context.Context, image string, _ talos.RebootMode) error {
 	if m.duringUpgrade != nil {
 		m.duringUpgrade(ctx)
 	}

@@ -5,13 +5,14 @@ import (
 	"fmt"
 
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 // A Rebooter reboots a machine. *talos.Client implements it.
 type Rebooter interface {
 	SystemReader
 	BootID(ctx context.Context) (string, error)
-	Reboot(ctx context.Context) error
+	Reboot(ctx context.Context, mode talos.RebootMode) error
 }
 
 // reboot reboots the target. The call returns immediately; a new boot ID and a running, ready machine confirm the reboot. A machine that
@@ -21,10 +22,17 @@ func (a *Actor) reboot(ctx context.Context, lock Lock, d step.Act, t Target, m R
 	if err := a.checkBeforeReboot(ctx, lock, d, t, m); err != nil {
 		return err
 	}
-	if err := m.Reboot(ctx); err != nil {
+	if err := m.Reboot(ctx, rebootMode(d)); err != nil {
 		return fmt.Errorf("cannot reboot %q: %w", t.Name, err)
 	}
 	return nil
+}
+
+func rebootMode(d step.Act) talos.RebootMode {
+	if d.PowerCycle {
+		return talos.PowerCycle
+	}
+	return talos.Kexec
 }
 
 // A PowerController reboots, shuts down or rolls back a machine. *talos.Client implements it.

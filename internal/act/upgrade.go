@@ -27,7 +27,8 @@ type Upgrader interface {
 	Rebooter
 	PullImage(ctx context.Context, image string, store talos.ImageStore) error
 	InstallTalos(ctx context.Context, image string) error
-	UpgradeTalos(ctx context.Context, image string) error
+	UpgradeTalos(ctx context.Context, image string, mode talos.RebootMode) error
+	DefaultBootEntry(ctx context.Context) (string, error)
 }
 
 // A PullError means that a machine failed to pull an image. The machine is unchanged.
@@ -67,6 +68,7 @@ func (a *Actor) installTalos(ctx context.Context, j Job, d step.Act, t Target, m
 	record.At, record.NodeBefore = metav1.NewTime(a.clock.Now()), string(d.NodeBefore)
 	if before.Change == record.Change && before.Prepared && (before.BootID == "" || before.BootID == t.BootID) {
 		record.Prepared, record.BootID = true, before.BootID // The change was postponed and is now retried.
+		record.BootEntry, record.Why = before.BootEntry, before.Why
 		return a.recordChange(ctx, j.Object, record)
 	}
 	return a.advanceInstall(ctx, j, d, t, m, before, record)
@@ -99,10 +101,18 @@ func (a *Actor) advanceInstall(
 		return a.recordResult(ctx, j, key, record)
 	}
 	record.BootID, record.Again = t.BootID, same && before.BootID != "" && !before.Prepared
-	if err := a.recordChange(ctx, j.Object, record); err != nil {
+	if err := a.recordInstallation(ctx, j, m, record); err != nil {
 		return err
 	}
 	return a.startInstallCall(ctx, j, t, m, install)
+}
+
+// recordInstallation records an installation before it starts, with the default boot entry that a failure may change.
+func (a *Actor) recordInstallation(ctx context.Context, j Job, m Upgrader, record v1alpha1.ChangeRecord) (err error) {
+	if record.BootEntry, err = m.DefaultBootEntry(ctx); err != nil {
+		return fmt.Errorf("cannot install the new Talos version on %q: %w", j.Target.Name, err)
+	}
+	return a.recordChange(ctx, j.Object, record)
 }
 
 // recordResult records the result of a background call. The result exists only in this process, so it stays in memory until the write
@@ -137,6 +147,9 @@ func (a *Actor) recordInstallResult(ctx context.Context, j Job, t Target, record
 	case talos.Rejected:
 		// The boot entry is unchanged, so the user may retry the installation in this boot.
 		record.Outcome, record.Why, record.BootID = v1alpha1.ChangeReverted, talos.CauseOf(err), ""
+		err = nil
+	case talos.Partial: // The outcome depends on the default boot entry, which the next comparison reads.
+		record.Why, record.Prepared = talos.CauseOf(err), true
 		err = nil
 	case talos.Ambiguous:
 		a.background.Forget(t.By.String())
@@ -186,5 +199,7 @@ func (a *Actor) upgradeTalos(ctx context.Context, j Job, d step.Act, t Target, m
 	if err := a.checkBeforeReboot(ctx, j.Lock, d, t, m); err != nil {
 		return err
 	}
-	return a.inBackground(j.Lock, t, call, func(ctx context.Context) error { return m.UpgradeTalos(ctx, j.Change.Talos.Image) })
+	return a.inBackground(j.Lock, t, call, func(ctx context.Context) error {
+		return m.UpgradeTalos(ctx, j.Change.Talos.Image, rebootMode(d))
+	})
 }

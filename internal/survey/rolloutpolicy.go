@@ -29,6 +29,7 @@ func rolloutPolicyOf(c *v1alpha1.TalosCluster, machines []facts.Machine, now tim
 	}
 	p := facts.RolloutPolicy{Paused: r.Paused, AcceptDowntime: r.AcceptDowntime, MaxConcurrent: 1}
 	p.WorkersFirst = c.GetAnnotations()[v1alpha1.AnnotationRotation] == connect.KubernetesDrop
+	p.AlwaysPowerCycles, p.NeverPowerCycles = r.RebootMode == v1alpha1.RebootPowerCycle, r.RebootMode == v1alpha1.RebootKexec
 	if meta.IsPaused(c) {
 		p.Suspended = v1alpha1.TalosClusterKind + " " + c.GetName()
 	}

@@ -309,7 +309,11 @@ func TestWrites(t *testing.T) {
 				},
 			},
 		},
-		"Reboot":   {func(ctx context.Context, c *Client) error { return c.Reboot(ctx) }, &machineapi.RebootRequest{}},
+		"Reboot": {func(ctx context.Context, c *Client) error { return c.Reboot(ctx, Kexec) }, &machineapi.RebootRequest{}},
+		"PowerCycle": {
+			func(ctx context.Context, c *Client) error { return c.Reboot(ctx, PowerCycle) },
+			&machineapi.RebootRequest{Mode: machineapi.RebootRequest_POWERCYCLE},
+		},
 		"Shutdown": {func(ctx context.Context, c *Client) error { return c.Shutdown(ctx) }, &machineapi.ShutdownRequest{Force: true}},
 	}
 	for name, tc := range cases {

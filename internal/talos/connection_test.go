@@ -317,7 +317,7 @@ func TestClosedPool(t *testing.T) {
 	m := start(t, ca.configured(t))
 	p := pool(t, Options{})
 	p.Close()
-	if err := p.Machine(m.address(), ca.client(t)).Reboot(t.Context()); err == nil {
+	if err := p.Machine(m.address(), ca.client(t)).Reboot(t.Context(), Kexec); err == nil {
 		t.Error("a closed pool still makes calls")
 	}
 	if got := m.accepted(); got != 0 {

@@ -64,6 +64,8 @@ const (
 	Canceled
 	// Other covers all remaining failures.
 	Other
+	// Partial means that a write has failed after it may have changed the machine.
+	Partial
 )
 
 var classNames = map[Class]string{
@@ -72,7 +74,7 @@ var classNames = map[Class]string{
 	BadCredentials: "BadCredentials", Denied: "Denied", NotReady: "NotReady", NotFound: "NotFound",
 	AlreadyExists: "AlreadyExists", NoLeader: "NoLeader", IsLearner: "IsLearner", LastMember: "LastMember",
 	EtcdUnhealthy: "EtcdUnhealthy", Unimplemented: "Unimplemented", Rejected: "Rejected", Ambiguous: "Ambiguous",
-	Canceled: "Canceled", Other: "Other",
+	Canceled: "Canceled", Other: "Other", Partial: "Partial",
 }
 
 // String returns the name of the class, which is used as a metric label.

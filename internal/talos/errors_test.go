@@ -227,7 +227,7 @@ func TestWriteWithoutResponseIsAmbiguous(t *testing.T) {
 		if _, err := c.Version(t.Context()); err != nil { // The connection is up before the clock runs.
 			t.Fatal(err)
 		}
-		if err := c.WithTimeouts(50*time.Millisecond, 0).Reboot(t.Context()); ClassOf(err) != Ambiguous {
+		if err := c.WithTimeouts(50*time.Millisecond, 0).Reboot(t.Context(), Kexec); ClassOf(err) != Ambiguous {
 			t.Errorf("class: got %v, want %v: %v", ClassOf(err), Ambiguous, err)
 		}
 	})

@@ -160,9 +160,19 @@ const (
 
 // BootID reads the kernel's ID for the current boot. It returns a Denied error in maintenance mode.
 func (c *Client) BootID(ctx context.Context) (string, error) {
+	const op = "read the boot ID"
+	text, err := c.readFile(ctx, op, bootIDPath, maxBootID)
+	if text = strings.TrimSpace(text); text == "" && err == nil {
+		return "", &Error{Op: op, Address: c.address, Class: Other, Err: errors.New("the machine returned no boot ID")}
+	}
+	return text, err
+}
+
+// readFile returns the content of a file of at most limit bytes.
+func (c *Client) readFile(ctx context.Context, op, path string, limit int) (string, error) {
 	var out string
-	err := c.read(ctx, "read the boot ID", func(ctx context.Context, n *conn) error {
-		stream, err := n.machine.Read(ctx, &machineapi.ReadRequest{Path: bootIDPath})
+	err := c.read(ctx, op, func(ctx context.Context, n *conn) error {
+		stream, err := n.machine.Read(ctx, &machineapi.ReadRequest{Path: path})
 		if err != nil {
 			return err
 		}
@@ -170,7 +180,8 @@ func (c *Client) BootID(ctx context.Context) (string, error) {
 		for {
 			frame, err := stream.Recv()
 			if errors.Is(err, io.EOF) {
-				break
+				out = b.String()
+				return nil
 			}
 			if err != nil {
 				return err
@@ -179,14 +190,10 @@ func (c *Client) BootID(ctx context.Context) (string, error) {
 			if text := frame.GetMetadata().GetError(); text != "" {
 				return responseError(Other, normalizeMessage(redactSecrets(text)))
 			}
-			if b.Write(frame.GetBytes()); b.Len() > maxBootID {
-				return responseError(Other, "the machine returned an invalid boot ID")
+			if b.Write(frame.GetBytes()); b.Len() > limit {
+				return responseError(Other, "the machine returned more data than expected")
 			}
 		}
-		if out = strings.TrimSpace(b.String()); out == "" {
-			return responseError(Other, "the machine returned no boot ID")
-		}
-		return nil
 	})
 	return out, err
 }

@@ -20,7 +20,8 @@ import (
 const installTimeout = 20 * time.Minute
 
 // InstallTalos runs a previously pulled installer image. It installs the new Talos version next to the running version, which keeps
-// running until the next reboot. If the installer fails, the error has the class Rejected and includes its last line of output.
+// running until the next reboot. If the installer fails, the error includes its last line of output. Its class is
+// Rejected if the installer has stopped before it wrote anything, and Partial otherwise.
 func (c *Client) InstallTalos(ctx context.Context, image string) error {
 	// Talos looks the installer up by its exact stored name, which differs from a reference with both a tag and a digest. A pull returns
 	// that name, and downloads nothing if the machine has the image.
@@ -99,17 +100,43 @@ func installerExitError(code int32, output string) error {
 	if means := exitCodes[code]; means != "" {
 		ended += " (" + means + ")"
 	}
-	return responseError(Rejected, ended+": "+normalizeMessage(redactSecrets(last)))
+	class := Partial
+	if slices.ContainsFunc(validationFailures, func(text string) bool { return strings.Contains(output, text) }) {
+		class = Rejected
+	}
+	return responseError(class, ended+": "+normalizeMessage(redactSecrets(last)))
+}
+
+// validationFailures are the errors with which an installer ends before it opens the disk. It undoes nothing after any other error.
+var validationFailures = []string{"error loading machine configuration", "machine configuration is invalid", "pre-flight checks failed"}
+
+// defaultEntryPath is the UEFI variable that names the image that systemd-boot starts next.
+const defaultEntryPath = "/sys/firmware/efi/efivars/LoaderEntryDefault-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"
+
+// DefaultBootEntry returns the file name of the image that systemd-boot starts next. It is empty with GRUB, and on a disk image that was
+// never upgraded.
+func (c *Client) DefaultBootEntry(ctx context.Context) (string, error) {
+	const maxVariable, attributeBytes = 512, 4
+	variable, err := c.readFile(ctx, "read the default boot entry", defaultEntryPath, maxVariable)
+	if ClassOf(err) == NotFound {
+		return "", nil
+	}
+	// The name is ASCII text in UTF-16.
+	return strings.ToValidUTF8(strings.ReplaceAll(variable[min(attributeBytes, len(variable)):], "\x00", ""), "?"), err
 }
 
 // UpgradeTalos installs a different Talos version and reboots the machine into it. Talos downloads the installer again before it
 // responds, which can take minutes, and starts the upgrade afterwards. Talos also drains the Node, and rejects the call while an etcd
 // member is unhealthy.
-func (c *Client) UpgradeTalos(ctx context.Context, image string) error {
+func (c *Client) UpgradeTalos(ctx context.Context, image string, mode RebootMode) error {
+	request := &machineapi.UpgradeRequest{Image: image}
+	if mode == PowerCycle {
+		request.RebootMode = machineapi.UpgradeRequest_POWERCYCLE
+	}
 	a := attempt{timeout: max(pullTimeout+validateTimeout, c.request), write: true}
 	return c.call(ctx, "upgrade Talos", a, func(ctx context.Context, n *conn) error {
 		//nolint:staticcheck // The replacement API loses kernel arguments and is not available in Talos 1.12.
-		_, err := n.machine.Upgrade(ctx, &machineapi.UpgradeRequest{Image: image})
+		_, err := n.machine.Upgrade(ctx, request)
 		if status.Code(err) == codes.Unknown { // Talos 1.12 uses this code to reject an upgrade before starting it.
 			return responseError(NotReady, normalizeMessage(redactSecrets(status.Convert(err).Message())))
 		}

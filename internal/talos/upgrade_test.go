@@ -34,7 +34,7 @@ func TestInstallTalos(t *testing.T) {
 			reason: "Zero is the only good end.", says: []*machineapi.LifecycleServiceInstallProgress{says("running\n"), ends(0)},
 		},
 		"Fails": {
-			reason: "Up to 1.13 each failure has the same code, and its text comes twice, with the usage in between.", want: Rejected,
+			reason: "Up to 1.13 each failure has the same code, and its text comes twice, with the usage in between.", want: Partial,
 			says: []*machineapi.LifecycleServiceInstallProgress{
 				says("Error: no space left on device\nUsage:\n  installer install [flags]\n"), says("\nno space left on device\n"), ends(1),
 			},
@@ -153,7 +153,7 @@ func TestUpgradeTalos(t *testing.T) {
 			m.unary = func(context.Context, string, any) (any, error) {
 				return &machineapi.UpgradeResponse{Messages: []*machineapi.Upgrade{{}}}, tc.err
 			}
-			err := c.UpgradeTalos(t.Context(), installer)
+			err := c.UpgradeTalos(t.Context(), installer, Kexec)
 			if ClassOf(err) != tc.want || (tc.want == NotReady && !strings.HasPrefix(CauseOf(err), "error validating etcd for upgrade: ")) {
 				t.Errorf("\n%s\ngot class %v, want %v: %v", tc.reason, ClassOf(err), tc.want, err)
 			}

@@ -163,10 +163,25 @@ func (c *Client) Reset(ctx context.Context, o ResetOptions) error {
 	})
 }
 
+// A RebootMode is the way in which a machine starts its next kernel.
+type RebootMode int
+
+// Reboot modes.
+const (
+	// Kexec skips the firmware and the boot loader, unless the machine cannot use kexec.
+	Kexec RebootMode = iota
+	// PowerCycle boots through the firmware and the boot loader.
+	PowerCycle
+)
+
 // Reboot reboots the machine. Talos responds before the reboot starts, and checks neither pods nor etcd.
-func (c *Client) Reboot(ctx context.Context) error {
+func (c *Client) Reboot(ctx context.Context, mode RebootMode) error {
+	request := &machineapi.RebootRequest{}
+	if mode == PowerCycle {
+		request.Mode = machineapi.RebootRequest_POWERCYCLE
+	}
 	return c.write(ctx, "reboot the machine", func(ctx context.Context, n *conn) error {
-		_, err := n.machine.Reboot(ctx, &machineapi.RebootRequest{})
+		_, err := n.machine.Reboot(ctx, request)
 		return err
 	})
 }

@@ -31,7 +31,7 @@ func (e *external) setLiveStatus(mg *v1alpha1.TalosMachine, o survey.Observation
 	}
 	e.setImageStatus(mg, o)
 	setEarlierVersion(at, o.Live)
-	if r, err := mg.ChangeRecord(); err == nil && upgrade.ReplacedBootEntry(r.TalosVersion(), drift.InstallationOf(r), o.Live.TalosVersion) {
+	if r, err := mg.ChangeRecord(); err == nil && upgrade.ReplacedBootEntry(r.TalosVersion(), drift.InstallationOf(r), o.Live) {
 		at.EarlierTalosVersion = ""
 	}
 	// After the first configuration, only the cluster's PKI proves that the addresses are not those of another machine with the same UUID.

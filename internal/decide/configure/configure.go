@@ -37,15 +37,7 @@ func Next(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 	}
 	h := change{Reboot: reboot.Reboot{Target: step.NewTarget(f, m), Purpose: " to apply its new configuration", Recent: c.Recent}, c: c}
 	h.NodeBefore = c.requiredReadiness()
-	if c.IsUpgrade() {
-		h.Purpose = " into Talos " + c.Upgrade.Version
-	}
-	if c.Upgrade.WithReboot {
-		h.By = step.UpgradeTalos
-	}
-	if c.Withdrawn { // A rollback switches to the other boot entry, which is the running version.
-		h.By, h.Purpose = step.Rollback, " into its current version, because the spec no longer has Talos "+c.Last.Talos
-	}
+	h.describeUpgrade()
 	if c.Underway {
 		h.Advice = c.remediation(m.Role)
 	}
@@ -307,41 +299,6 @@ func (h change) takeSnapshot() step.Decision {
 	return h.Act(step.Snapshot, "Taking an etcd snapshot before changing %s", h.Machine.Name)
 }
 
-// checkWithdrawn refuses to restart a machine for a withdrawn upgrade if its default boot entry is unknown. In that case, either a reboot
-// or a rollback could boot the wrong version.
-func (h change) checkWithdrawn() step.Decision {
-	if !h.c.Withdrawn || h.c.Upgrade.IsDefaultBoot {
-		return nil
-	}
-	return step.Refuse{Refusal: guard.Refuse(reasons.Upgrading,
-		"Restore that version in the spec to finish the upgrade. A Rollback operation can undo it afterwards",
-		"%s may have Talos %s installed for its next boot, and the spec no longer has that version. The provider does not restart the machine",
-		h.Machine.Name, h.c.Upgrade.Version)}
-}
-
-// recordFallback records that the machine failed to boot the new Talos version. The boot loader falls back to the previous version
-// without reporting an error.
-func (h change) recordFallback() step.Decision {
-	if !h.c.Upgrade.FellBack {
-		return nil
-	}
-	return h.Act(step.RecordFailure, "%s failed to boot Talos %s and fell back to its previous version",
-		h.Machine.Name, h.c.Upgrade.Version)
-}
-
-// verifyUpgrade waits until a machine is healthy after a Talos upgrade, before the machine gets a new configuration. It stops waiting
-// after the timeout, because the machine may need that configuration to become healthy.
-func (h change) verifyUpgrade() step.Decision {
-	if h.c.IsUpgrade() || !h.c.Last.IsOpenUpgrade() {
-		return nil
-	}
-	d := step.First(h.Finish, h.confirm)
-	if _, waits := d.(step.Wait); waits && h.c.Overdue {
-		return nil
-	}
-	return d
-}
-
 // revertStaleTry restores the previous configuration if the machine runs a try that no longer matches the spec. If a second try followed
 // directly, Talos would revert to the first try instead of the last working configuration.
 func (h change) revertStaleTry() step.Decision {
@@ -404,23 +361,6 @@ func (h change) refuseFailedChange() step.Decision {
 			"Or, "+retryAdvice,
 		"%s was unhealthy with %s and reverted to its previous configuration. The change is not applied to any other machine",
 		h.Machine.Name, h.c.Last.With)}
-}
-
-// refuseFailedUpgrade refuses to repeat a failed Talos upgrade. The log of the current boot does not contain the output of the failed
-// boot.
-func (h change) refuseFailedUpgrade() step.Decision {
-	if h.c.Last.Why != "" {
-		return step.Refuse{Refusal: guard.Refuse(reasons.RolledBack,
-			"If the configuration is the cause, correct the spec. Resumes automatically when the spec is corrected. Otherwise, check "+
-				"talosctl dmesg for the full installer output, and correct the cause. Then, "+retryAdvice+". Or specify a different version",
-			"%s failed to install Talos %s: %s. The machine is unchanged, and no other machine is upgraded",
-			h.Machine.Name, h.c.Upgrade.Version, h.c.Last.Why)}
-	}
-	return step.Refuse{Refusal: guard.Refuse(reasons.RolledBack,
-		"Check its console or the log of the failed boot: talosctl read /var/log/kernel.log. Correct the cause. Then, "+retryAdvice+". "+
-			"Or specify a newer version",
-		"%s failed to boot Talos %s and fell back to its previous version. No other machine is upgraded",
-		h.Machine.Name, h.c.Upgrade.Version)}
 }
 
 const retryAdvice = "to retry the same change, set the annotation ichor.maesh.dev/retry to a new value, such as the current date"

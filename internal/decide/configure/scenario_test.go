@@ -24,7 +24,10 @@ func compared(active, persistent, needsReboot facts.Known[bool]) Config {
 
 const talos = "v1.14.1"
 
-var lastUpgrade = Last{Change: "image", Talos: talos}
+var (
+	lastUpgrade = Last{Change: "image", Talos: talos}
+	lastFailure = Last{Change: "image", Talos: talos, Why: "no space left on device"}
+)
 
 // upgrade returns c as an upgrade to the Talos version of the stories.
 func upgrade(u Upgrade, c Config) Config {
@@ -86,11 +89,15 @@ func afterKeyChange(v volume.Format, activeIn string) Config {
 
 // configs are the configurations that stories speak of.
 var configs = map[string]Config{
-	"withdrawn":         upgrade(Upgrade{Prepared: true, IsDefaultBoot: true}, Config{Last: lastUpgrade, Withdrawn: true}),
-	"withdrawn-unknown": upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade, Withdrawn: true}),
-	"withdrawn-booted":  {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: lastUpgrade, Withdrawn: true},
-	"withdrawing":       upgrade(Upgrade{}, Config{Last: Last{Change: "image", Talos: talos, Withdrawn: true}, Underway: true}),
-	"installed-idle":    upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade}),
+	"withdrawn":           upgrade(Upgrade{Prepared: true, IsDefaultBoot: true}, Config{Last: lastUpgrade, Withdrawn: true}),
+	"withdrawn-unknown":   upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade, Withdrawn: true}),
+	"withdrawn-booted":    {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: lastUpgrade, Withdrawn: true},
+	"withdrawing":         upgrade(Upgrade{}, Config{Last: Last{Change: "image", Talos: talos, Withdrawn: true}, Underway: true}),
+	"withdrawn-schematic": upgrade(Upgrade{Prepared: true, IsDefaultBoot: true}, Config{Last: Last{Change: "image", Talos: "v1.13.9"}, Withdrawn: true}),
+	"failed-early":        upgrade(Upgrade{FellBack: true}, Config{Last: lastFailure, Underway: true}),
+	"failed-late":         upgrade(Upgrade{Prepared: true, IsDefaultBoot: true}, Config{Last: lastFailure, Withdrawn: true, Underway: true}),
+	"failed-with-grub":    upgrade(Upgrade{Prepared: true}, Config{Last: lastFailure, Withdrawn: true, Underway: true}),
+	"installed-idle":      upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade}),
 	"withdrawn-and-drifted": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false), Change: "c1", Last: lastUpgrade,
 		Withdrawn: true, Overdue: true,
@@ -241,11 +248,14 @@ func TestScenarios(t *testing.T) {
 		if err := act.Permit.Check(target, act.Step, f.TakenAt); err != nil {
 			t.Errorf("the permit of %s is not good: %v", act.Step, err)
 		}
-		baseline := ""
+		detail := ""
 		if m, _ := f.Machine(target); m.Readiness() == facts.NodeNotReady && act.Step == step.Try {
-			baseline = fmt.Sprintf("  baseline: %s\n", act.NodeBefore)
+			detail = fmt.Sprintf("  baseline: %s\n", act.NodeBefore)
 		}
-		return fmt.Sprintf("act %s\n  %s\n%s", act.Step, act.Message, baseline)
+		if act.PowerCycle && act.Step != step.Rollback {
+			detail = "  through the firmware\n"
+		}
+		return fmt.Sprintf("act %s\n  %s\n%s", act.Step, act.Message, detail)
 	})
 }
 

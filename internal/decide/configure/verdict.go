@@ -25,7 +25,8 @@ type Upgrade struct {
 	Prepared bool
 	// IsDefaultBoot is true if the installer is known to have made the version the default boot entry in the current boot.
 	IsDefaultBoot bool
-	// FellBack is true if the machine has booted since the installation, and still runs the previous version.
+	// FellBack is true if the machine has booted since the installation, and still runs the previous version. It is also true
+	// if a failed installer has left the default boot entry unchanged.
 	FellBack bool
 	// WithReboot is true if the machine can only install a version in the call that reboots it.
 	WithReboot bool
@@ -48,7 +49,8 @@ type Config struct {
 	Persistent facts.Known[bool]
 	// NeedsReboot reports whether the desired configuration takes effect only after a reboot.
 	NeedsReboot facts.Known[bool]
-	// Withdrawn is true if the last change is a Talos upgrade that the machine has not booted, and the spec has an older version again.
+	// Withdrawn is true if the last change is a Talos upgrade that the machine has not booted, and must not boot. Either the spec no
+	// longer has that image, or its installer has failed.
 	Withdrawn bool
 	// UpgradeIsDue is true if the machine needs a Talos upgrade, even if another change precedes it.
 	UpgradeIsDue bool

@@ -113,6 +113,8 @@ type RolloutPolicy struct {
 	AcceptDowntime bool
 	// WorkersFirst is true if every worker must have the desired configuration before a control plane is changed.
 	WorkersFirst bool
+	// AlwaysPowerCycles and NeverPowerCycles override which reboots pass through the firmware.
+	AlwaysPowerCycles, NeverPowerCycles bool
 }
 
 // A Machine is the observed state of one TalosMachine and of the Talos machine that it manages.

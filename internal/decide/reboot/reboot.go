@@ -28,6 +28,8 @@ type Reboot struct {
 	Purpose string
 	// By is the step that reboots the machine. It defaults to step.Reboot.
 	By step.Step
+	// TestsBootLoader is true if the reboot must prove that the firmware can start the machine.
+	TestsBootLoader bool
 	// Recent is true shortly after the disruption, while the machine and its peers may still report the earlier state.
 	Recent bool
 	// NodeBefore is the state of the Node before the disruption. The Node must return to at least that state; the default is Ready.
@@ -107,7 +109,9 @@ func (r Reboot) transferLeadership() step.Decision {
 }
 
 func (r Reboot) reboot() step.Decision {
-	return r.Act(cmp.Or(r.By, step.Reboot), "Rebooting %s%s", r.Machine.Name, r.Purpose)
+	a, policy := r.Act(cmp.Or(r.By, step.Reboot), "Rebooting %s%s", r.Machine.Name, r.Purpose), r.Cluster.Rollout
+	a.PowerCycle = policy.AlwaysPowerCycles || (r.TestsBootLoader && !policy.NeverPowerCycles)
+	return a
 }
 
 func (r Reboot) waitForRunning() step.Decision {

@@ -459,7 +459,9 @@ func (r Restore) recoverEtcd(f facts.Cluster, planes []facts.Machine) step.Decis
 	case facts.Is(t.Live.EtcdService, "Running"): // The bootstrap has succeeded.
 		return r.awaitQuorum(m)
 	case prepares && f.TakenAt.Sub(r.At) > recoverTimeout:
-		return t.Act(step.Reboot, "%s has not started etcd after the bootstrap request. Rebooting it to repeat the request", m.Name)
+		a := t.Act(step.Reboot, "%s has not started etcd after the bootstrap request. Rebooting it to repeat the request", m.Name)
+		a.PowerCycle = f.Rollout.AlwaysPowerCycles
+		return a
 	}
 	return wait("%s is unpacking the snapshot. Waiting until etcd is serving", m.Name)
 }

@@ -108,6 +108,8 @@ type Act struct {
 	Member facts.MemberID
 	// NodeBefore is the baseline for the health check after a change. A step that records the change also records the baseline.
 	NodeBefore facts.Readiness
+	// PowerCycle is true if a Reboot or UpgradeTalos step passes through the firmware.
+	PowerCycle bool
 	// Irreversible is true if this step is at or past the point of no return.
 	Irreversible bool
 	// Free is true if the step is not disruptive and therefore needs no lock.

@@ -10,6 +10,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 )
 
 const (
@@ -55,6 +56,8 @@ type Installation struct {
 	Prepared, Again bool
 	// Ended is true if the installer has ended without a recorded result.
 	Ended bool
+	// EntryChanged reports whether an installer that has failed in the current boot has changed the default boot entry.
+	EntryChanged facts.Known[bool]
 }
 
 // IsNeeded reports whether the spec has a newer Talos version than the machine, or the same version with a different schematic.
@@ -81,6 +84,9 @@ func Plan(f facts.Cluster, c configure.Config, t Talos, last Installation) (conf
 	boot, _ := c.BootID.Get()
 	c.Withdrawn, c.UpgradeIsDue = t.isWithdrawn(c.Last), t.IsDue()
 	if c.Last.IsOpenUpgrade() && boot != "" && last.BootID == boot {
+		if c.Last.Why != "" {
+			return t.trackFailure(c, last), nil
+		}
 		return t.track(c, c.Last.Talos, c.Last.Change, last), nil
 	}
 	if isChanging(c) || !t.IsDue() || t.followsFailedPull(f, c) {
@@ -96,7 +102,24 @@ func Plan(f facts.Cluster, c configure.Config, t Talos, last Installation) (conf
 // isWithdrawn reports whether the last change is an upgrade that the machine must not boot. After a rollback may have been sent, the
 // default boot entry is unknown, so the withdrawal is completed even if the spec has the version again.
 func (t Talos) isWithdrawn(last configure.Last) bool {
-	return last.IsOpen() && (last.Withdrawn || compat.Newer(last.Talos, t.Desired)) && !facts.Is(t.Running, last.Talos)
+	schematic, _ := t.Schematic.Get()
+	hasVersion := facts.Is(t.Running, last.Talos)
+	hasBooted := hasVersion && !installer.Spec{Image: last.Change}.ChangesSchematic(schematic)
+	return last.IsOpen() && !hasBooted && (last.Withdrawn || compat.Newer(last.Talos, t.Desired) || (hasVersion && !t.IsNeeded()))
+}
+
+// trackFailure returns c as an upgrade whose installer has failed in the current boot, after it may have changed the default boot entry.
+// That entry must be the running image before a retry, which deletes all other images, and before a power cut.
+func (t Talos) trackFailure(c configure.Config, last Installation) configure.Config {
+	changed, known := last.EntryChanged.Get()
+	if c.Last.Withdrawn { // The rollback restores the entry before the machine reboots.
+		changed, known = true, true
+	}
+	c.Withdrawn = changed || !known
+	c.Kind, c.Upgrade = configure.TalosUpgrade, configure.Upgrade{
+		Version: c.Last.Talos, Image: c.Last.Change, Prepared: c.Withdrawn, IsDefaultBoot: changed, FellBack: !c.Withdrawn,
+	}
+	return c
 }
 
 // isChanging reports whether a configuration change is in progress. The reboot of an upgrade would lose an unsaved configuration.
@@ -148,7 +171,7 @@ func (t Talos) track(c configure.Config, version, image string, last Installatio
 		Version: version, Image: image, WithReboot: withReboot,
 		Prepared:      recorded && installed,
 		IsDefaultBoot: last.Prepared && sameBoot && !withReboot,
-		FellBack:      recorded && last.BootID != "" && !sameBoot && (last.Prepared || last.Again) && !c.Last.Withdrawn,
+		FellBack:      recorded && last.BootID != "" && !sameBoot && (last.Prepared || last.Again) && (!c.Last.Withdrawn || c.Last.Why != ""),
 		Irreversible:  !c.Withdrawn && compat.ChangesEtcd(running, version),
 	}
 	return c
@@ -168,9 +191,10 @@ func InstallerEnded(age time.Duration, tracked bool) facts.Known[bool] {
 	return facts.Unknown[bool]("the installer may still be running")
 }
 
-// ReplacedBootEntry reports whether an upgrade installed a version that the machine does not run. Talos has two boot entries, so that
-// installation has replaced the version that the machine ran before.
-func ReplacedBootEntry(version string, last Installation, running facts.Known[string]) bool {
-	v, known := running.Get()
-	return known && (last.Prepared || last.BootID != "") && compat.Newer(version, v)
+// ReplacedBootEntry reports whether an upgrade has installed an image that the machine does not run. Talos has two boot entries, so that
+// installation has replaced the image that the machine ran before.
+func ReplacedBootEntry(version string, last Installation, live facts.Live) bool {
+	running, known := live.TalosVersion.Get()
+	isBeforeReboot := last.BootID == "" || facts.Is(live.BootID, last.BootID)
+	return known && (last.Prepared || last.BootID != "") && (isBeforeReboot || compat.Newer(version, running))
 }

@@ -35,6 +35,16 @@ func TestPlan(t *testing.T) {
 	pullFailed := func(in *planInput) {
 		in.config.KeepsKubernetes, in.facts.Machines = true, []facts.Machine{{Config: facts.Config{PullFailed: "image"}}}
 	}
+	failed := func(in *planInput) { in.config.Last.Why = "no space left" }
+	installed := func(changed facts.Known[bool]) Installation {
+		return Installation{BootID: "boot", Prepared: true, EntryChanged: changed}
+	}
+	otherSchematic := func(desired string) func(*planInput) {
+		return func(in *planInput) {
+			in.config.Last = configure.Last{Change: "factory.example.org/installer/" + strings.Repeat("a", 64) + ":" + current, Talos: current}
+			in.talos.Desired, in.talos.DesiredSchematic, in.last = current, desired, Installation{BootID: "boot", Prepared: true}
+		}
+	}
 	drifted := func(in *planInput) { in.config.Active = facts.Of(false) }
 	for name, tc := range map[string]struct {
 		change func(*planInput)
@@ -66,19 +76,26 @@ func TestPlan(t *testing.T) {
 		"RequestedAgainDuringRollback": {
 			recorded(Installation{BootID: "boot", Prepared: true}, rolledBack), newer + " default prepared withdrawn",
 		},
-		"Schematic":        {func(in *planInput) { in.talos.Desired, in.talos.DesiredSchematic = current, "other" }, current},
-		"Legacy":           {func(in *planInput) { in.talos.Running, in.talos.Desired = facts.Of(older), current }, current + " with-reboot"},
-		"ConfigFirst":      {func(in *planInput) { drifted(in); in.talos.NeedsConfig = true }, ""},
-		"WasIgnored":       {func(in *planInput) { in.talos.WasIgnored = true }, ""},
-		"WrongPlatform":    {func(in *planInput) { in.talos.ImageErr = errors.New("not for aws") }, "error: not for aws"},
-		"ExperimentalArgs": {func(in *planInput) { in.talos.ExperimentalEtcdArgs = []string{"b", "a", "b"} }, "error: start with a, b."},
-		"TwoMinors":        {func(in *planInput) { in.talos.Running = facts.Of(older) }, "error: one minor version at a time"},
-		"Installing":       {recorded(Installation{BootID: "boot"}), newer + " one-way"},
-		"EndedUnobserved":  {recorded(Installation{BootID: "boot", Ended: true}), newer + " one-way prepared"},
-		"Installed":        {recorded(Installation{BootID: "boot", Prepared: true}), newer + " default one-way prepared"},
-		"FellBack":         {recorded(Installation{BootID: "earlier", Prepared: true}), newer + " fell-back one-way"},
-		"Interrupted":      {recorded(Installation{BootID: "earlier"}), newer + " one-way"},
-		"InterruptedTwice": {recorded(Installation{BootID: "earlier", Again: true}), newer + " fell-back one-way"},
+		"Schematic":            {func(in *planInput) { in.talos.Desired, in.talos.DesiredSchematic = current, "other" }, current},
+		"Legacy":               {func(in *planInput) { in.talos.Running, in.talos.Desired = facts.Of(older), current }, current + " with-reboot"},
+		"ConfigFirst":          {func(in *planInput) { drifted(in); in.talos.NeedsConfig = true }, ""},
+		"WasIgnored":           {func(in *planInput) { in.talos.WasIgnored = true }, ""},
+		"WrongPlatform":        {func(in *planInput) { in.talos.ImageErr = errors.New("not for aws") }, "error: not for aws"},
+		"ExperimentalArgs":     {func(in *planInput) { in.talos.ExperimentalEtcdArgs = []string{"b", "a", "b"} }, "error: start with a, b."},
+		"TwoMinors":            {func(in *planInput) { in.talos.Running = facts.Of(older) }, "error: one minor version at a time"},
+		"Installing":           {recorded(Installation{BootID: "boot"}), newer + " one-way"},
+		"EndedUnobserved":      {recorded(Installation{BootID: "boot", Ended: true}), newer + " one-way prepared"},
+		"Installed":            {recorded(Installation{BootID: "boot", Prepared: true}), newer + " default one-way prepared"},
+		"FellBack":             {recorded(Installation{BootID: "earlier", Prepared: true}), newer + " fell-back one-way"},
+		"Interrupted":          {recorded(Installation{BootID: "earlier"}), newer + " one-way"},
+		"InterruptedTwice":     {recorded(Installation{BootID: "earlier", Again: true}), newer + " fell-back one-way"},
+		"FailedEarly":          {recorded(installed(facts.Of(false)), failed), newer + " fell-back"},
+		"FailedLate":           {recorded(installed(facts.Of(true)), failed), newer + " default prepared withdrawn"},
+		"FailedWithGRUB":       {recorded(installed(facts.Unknown[bool]("GRUB")), failed), newer + " prepared withdrawn"},
+		"FailedAndRollingBack": {recorded(installed(facts.Of(false)), failed, rolledBack), newer + " default prepared withdrawn"},
+		"FailedAndRolledBack":  {recorded(Installation{BootID: "earlier", Prepared: true}, failed, rolledBack), newer + " fell-back one-way"},
+		"SchematicInstalled":   {otherSchematic("new"), current + " default prepared"},
+		"SchematicWithdrawn":   {otherSchematic(""), current + " default prepared withdrawn"},
 		"Withdrawn": {
 			recorded(Installation{BootID: "boot", Prepared: true}, func(in *planInput) { in.talos.Desired = current }),
 			newer + " default prepared withdrawn",
@@ -120,9 +137,18 @@ func TestInstallerEnded(t *testing.T) {
 }
 
 func TestReplacedBootEntry(t *testing.T) {
-	installed, running := Installation{Prepared: true}, facts.Of(current)
-	if !ReplacedBootEntry(newer, installed, running) || ReplacedBootEntry(current, installed, running) ||
-		ReplacedBootEntry(newer, Installation{}, running) {
-		t.Error("only an installed version that the machine does not run replaces the other boot entry")
+	for name, tc := range map[string]struct {
+		version string
+		last    Installation
+		want    bool
+	}{
+		"NotStarted":     {newer, Installation{}, false},
+		"FellBack":       {newer, Installation{BootID: "earlier"}, true},
+		"Booted":         {current, Installation{BootID: "earlier", Prepared: true}, false},
+		"OtherSchematic": {current, Installation{BootID: "boot"}, true},
+	} {
+		if got := ReplacedBootEntry(tc.version, tc.last, facts.Live{TalosVersion: facts.Of(current), BootID: facts.Of("boot")}); got != tc.want {
+			t.Errorf("%s: got %t", name, got)
+		}
 	}
 }

@@ -48,6 +48,7 @@ type match struct {
 type Machine interface {
 	Volumes(ctx context.Context) ([]talos.Volume, error)
 	InstallerRuns(ctx context.Context) (bool, error)
+	DefaultBootEntry(ctx context.Context) (string, error)
 }
 
 // Input is the input of Detect.

@@ -47,13 +47,30 @@ func (c *comparison) planUpgrade(ctx context.Context) (err error) {
 			machineconfig.ExperimentalEtcdArgs(c.result.Desired),
 		)
 	}
-	if config.Active.IsKnown() && config.Last.IsOpenUpgrade() && !last.Prepared && facts.Is(config.BootID, last.BootID) {
-		if last.Ended, err = c.installerEnded(ctx); err != nil {
-			return err
-		}
+	switch {
+	case !config.Active.IsKnown() || !config.Last.IsOpenUpgrade() || !facts.Is(config.BootID, last.BootID):
+	case config.Last.Why != "":
+		last.EntryChanged, err = c.entryChanged(ctx)
+	case !last.Prepared:
+		last.Ended, err = c.installerEnded(ctx)
+	}
+	if err != nil {
+		return err
 	}
 	c.result.Config, err = upgrade.Plan(c.Facts, config, t, last)
 	return err
+}
+
+// entryChanged reads whether the default boot entry differs from the one before the last installation.
+func (c *comparison) entryChanged(ctx context.Context) (facts.Known[bool], error) {
+	if c.runningImage().UsesGRUB {
+		return facts.Unknown[bool]("the menu of GRUB cannot be read"), nil
+	}
+	entry, err := c.API.DefaultBootEntry(ctx)
+	if err != nil {
+		return facts.Known[bool]{}, fmt.Errorf("cannot check what the failed Talos installer has changed on %q: %w", c.Machine.GetName(), err)
+	}
+	return facts.Of(entry != c.record.BootEntry), nil
 }
 
 func (c *comparison) installerEnded(ctx context.Context) (bool, error) {

@@ -1,12 +1,15 @@
 package advice
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 // upgradeStories follow what is said of a machine that does not get another Talos, or does not come back with it.
@@ -38,6 +41,18 @@ var upgradeStories = []story{
 				}},
 			{words: "Or specify a different version", do: func(w *world, _ string) { w.box("w-1").Rejects = ""; w.talos("v1.13.11") }},
 		},
+	},
+	{
+		name: "InstallerFailsWithGRUB", told: configOf("w-1"),
+		begin: booted("", talos.Image{}, useGRUB, func(w *world, _ string) { w.box("w-1").FailsLate = true }, upgradeTalos),
+		ways: []follow{{
+			words: "Correct the cause, drain its Node, and run talosctl reboot --mode=powercycle", ends: runsTalos("w-1"),
+			do: func(w *world, _ string) {
+				w.annotate("w-1", v1alpha1.AnnotationRetry, "1")
+				w.expectUntouched("w-1")
+				w.reboot("w-1")
+			},
+		}},
 	},
 	{
 		name: "OtherInstaller",
@@ -119,6 +134,64 @@ func TestNewVersionEndsDeferral(t *testing.T) {
 	}
 	w.talos("v1.13.11")
 	w.await("w-1 is upgraded", runsTalos("w-1"))
+}
+
+// TestRetryAfterFailedInstaller relies on the fake, which reports a second installation that would overwrite the running image.
+func TestRetryAfterFailedInstaller(t *testing.T) {
+	for name, isLate := range map[string]bool{"EntryUnchanged": false, "EntryChanged": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t)
+			upgrading(func(b *box) { b.FailsEarly, b.FailsLate = !isLate, isLate })(w)
+			b := w.box("w-1")
+			boots := b.Boots
+			w.await("the failure is recorded", func(w *world) bool { return strings.Contains(configOf("w-1")(w), "keeps its running version") })
+			if b.Talos != talosVersion || b.Next != "" || (b.Boots > boots) != isLate {
+				t.Fatalf("w-1 runs %s after %d boots, and boots %q next", b.Talos, b.Boots-boots, b.Next)
+			}
+			b.FailsEarly, b.FailsLate = false, false
+			w.annotate("w-1", v1alpha1.AnnotationRetry, "1")
+			w.await("w-1 is upgraded", runsTalos("w-1"))
+		})
+	}
+}
+
+func TestSchematicReplacesTheOtherBootEntry(t *testing.T) {
+	w := newWorld(t)
+	booted(schematicA, talos.Image{}, upgradeTalos)(w)
+	w.await("w-1 is upgraded", runsTalos("w-1"))
+	earlier := func() string { return w.machine("w-1").Status.AtProvider.EarlierTalosVersion }
+	if earlier() != talosVersion {
+		t.Fatalf("the earlier version is %q after the upgrade", earlier())
+	}
+	b := w.box("w-1")
+	boots := b.Boots
+	setInstaller(&v1alpha1.Installer{Schematic: schematicB})(w, "")
+	w.await("the schematic is installed", func(*world) bool { return b.Next != "" })
+	setInstaller(&v1alpha1.Installer{Schematic: schematicA})(w, "")
+	w.await("w-1 has restarted", func(w *world) bool { return b.Boots > boots && applied("w-1")(w) })
+	if b.Schematic != schematicA || b.Boots != boots+1 || earlier() != "" {
+		t.Errorf("w-1 runs %s after %d boots, and its earlier version is %q", b.Schematic, b.Boots-boots, earlier())
+	}
+}
+
+func TestRebootMode(t *testing.T) {
+	for mode, want := range map[v1alpha1.RebootMode][]talos.RebootMode{
+		"":                        {talos.PowerCycle, talos.Kexec},
+		v1alpha1.RebootPowerCycle: {talos.PowerCycle, talos.PowerCycle},
+		v1alpha1.RebootKexec:      {talos.Kexec, talos.Kexec},
+	} {
+		w := newWorld(t)
+		w.grown(1, "cp-1", "w-1")
+		w.editCluster(func(c *v1alpha1.TalosCluster) {
+			c.Spec.ForProvider.Rollout = v1alpha1.Rollout{AcceptDowntime: true, RebootMode: mode}
+		})
+		w.talos(nextTalos)
+		w.await("w-1 is upgraded", runsTalos("w-1"))
+		if got := []talos.RebootMode{w.box("cp-1").RebootMode, w.box("w-1").RebootMode}; !slices.Equal(got, want) {
+			t.Errorf("mode %q: the machines rebooted with %v, want %v", mode, got, want)
+		}
+	}
 }
 
 func (w *world) removePKIAnnotation(key string) {

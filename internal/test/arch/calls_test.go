@@ -30,7 +30,7 @@ var reads = []row{
 	{rpc + "EtcdStatus", []string{"internal/talos.Client.EtcdStatus"}},
 	{rpc + "List", []string{"internal/talos.Client.HasEtcdData"}},
 	{rpc + "Processes", []string{"internal/talos.Client.InstallerRuns"}},
-	{rpc + "Read", []string{"internal/talos.Client.BootID", "internal/talos.Client.EtcdDatabase"}},
+	{rpc + "Read", []string{"internal/talos.Client.readFile", "internal/talos.Client.EtcdDatabase"}},
 	{rpc + "ServiceList", []string{"internal/talos.Client.EtcdService"}},
 	{rpc + "Version", []string{"internal/talos.Client.Version"}},
 

@@ -89,8 +89,8 @@ var layout = map[string]layer{
 	"internal/decide/install": {imports: []string{"internal/decide/etcd", "internal/decide/facts"}},
 	"internal/decide/upgrade": {
 		imports: []string{
-			"internal/compat", "internal/decide/configure", "internal/decide/facts", "internal/decide/guard", "internal/decide/rollout",
-			"internal/decide/step",
+			"internal/compat", "internal/decide/configure", "internal/decide/facts", "internal/decide/guard", "internal/decide/installer",
+			"internal/decide/rollout", "internal/decide/step",
 		},
 	},
 	"internal/decide/rejoin": {

@@ -59,9 +59,9 @@ func (s *Suite) skipChanges() action {
 		defer func() { s.recording, s.section = s.recording[:recorded], afterReboot }()
 		return sequence(
 			s.call("InstallTalos", s.second, install),
-			s.restart("Reboot", s.second, (*talos.Client).Reboot),
+			s.restart("Reboot", s.second, reboot(talos.Kexec)),
 			s.apply("ApplyConfig", s.first, s.configs.rebootChange, talos.Staged),
-			s.restart("Reboot", s.first, (*talos.Client).Reboot),
+			s.restart("Reboot", s.first, reboot(talos.Kexec)),
 			s.await(s.second.isReady, s.first.isReady),
 		)(ctx)
 	}
@@ -90,6 +90,7 @@ func (s *Suite) install() action {
 		s.call("Bootstrap", second, (*talos.Client).Bootstrap),
 		s.observe("boot from disk", first, first.isReady),
 		s.observeLinks(first),
+		s.observeBootEntry("before any upgrade", first),
 		s.call("Bootstrap", first, (*talos.Client).Bootstrap),
 		s.call("Defragment", first, (*talos.Client).Defragment),
 		s.call("ForfeitLeadership of the only member", first, (*talos.Client).ForfeitLeadership),
@@ -107,18 +108,28 @@ func (s *Suite) upgrade() action {
 	m := s.second
 	install := func(c *talos.Client, ctx context.Context) error { return c.InstallTalos(ctx, nextInstaller) }
 	upgradeTo := func(image string) func(*talos.Client, context.Context) error {
-		return func(c *talos.Client, ctx context.Context) error { return c.UpgradeTalos(ctx, image) }
+		return func(c *talos.Client, ctx context.Context) error { return c.UpgradeTalos(ctx, image, talos.PowerCycle) }
 	}
 	return sequence(
 		s.call("InstallTalos, worker", m, install),
-		s.restart("Reboot, worker", m, (*talos.Client).Reboot),
+		s.observeBootEntry("after the installation", m),
+		s.restart("Reboot, worker", m, reboot(talos.PowerCycle)),
 		s.observe("after upgrade", m, m.isReady),
 		s.restart("Rollback", m, (*talos.Client).Rollback),
 		s.observe("after rollback", m, m.isReady),
+		s.observeBootEntry("restored", m),
 		s.call("UpgradeTalos, missing", m, upgradeTo(missingImage)),
 		s.restart("UpgradeTalos", m, upgradeTo(nextInstaller)),
 		s.observe("after legacy upgrade", m, m.isReady),
 	)
+}
+
+func (s *Suite) observeBootEntry(when string, m *machine) action {
+	return s.query("DefaultBootEntry, "+when, m, (*talos.Client).DefaultBootEntry)
+}
+
+func reboot(mode talos.RebootMode) func(*talos.Client, context.Context) error {
+	return func(c *talos.Client, ctx context.Context) error { return c.Reboot(ctx, mode) }
 }
 
 func (s *Suite) configure() action {
@@ -136,7 +147,7 @@ func (s *Suite) configure() action {
 		s.observe("try confirmed", m, m.isReady),
 		s.apply("ApplyConfig, staged", m, c.rebootChange, talos.Staged),
 		s.observe("staged", m, m.isReady),
-		s.restart("Reboot", m, (*talos.Client).Reboot),
+		s.restart("Reboot", m, reboot(talos.Kexec)),
 		s.observe(afterReboot, m, m.isReady),
 	)
 }
@@ -160,7 +171,7 @@ func (s *Suite) changeMembers() action {
 		s.call("LeaveEtcd", second, (*talos.Client).LeaveEtcd),
 		s.await(first.hasVoters(1)),
 		s.observe("after etcd leave", second, second.hasEtcdState("Finished")),
-		s.restart("Reboot", second, (*talos.Client).Reboot),
+		s.restart("Reboot", second, reboot(talos.Kexec)),
 		s.await(second.hasVoters(2)),
 		s.call("Shutdown", second, (*talos.Client).Shutdown),
 		s.await(second.isUnreachable),

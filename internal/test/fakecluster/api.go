@@ -275,8 +275,8 @@ func (a API) Reset(_ context.Context, o talos.ResetOptions) error {
 }
 
 // Reboot the machine.
-func (a API) Reboot(context.Context) error {
-	return a.change("Reboot", func() { a.m.Stage = Rebooting })
+func (a API) Reboot(_ context.Context, mode talos.RebootMode) error {
+	return a.change("Reboot", func() { a.m.Stage, a.m.RebootMode = Rebooting, mode })
 }
 
 // Shutdown turns the machine off.
@@ -375,7 +375,12 @@ func (a API) install(image string) error {
 	if a.m.Rejects != "" {
 		return a.fail("install a new Talos version", talos.Rejected, a.m.Rejects)
 	}
-	a.m.Next, a.m.Image, a.m.isInstalled = image[strings.LastIndex(image, ":")+1:], image, true
+	if !a.m.FailsEarly {
+		a.m.Next, a.m.Image, a.m.isInstalled = image[strings.LastIndex(image, ":")+1:], image, true
+	}
+	if a.m.FailsEarly || a.m.FailsLate {
+		return a.fail("install a new Talos version", talos.Partial, "the installer exited with code 1: no space left on device")
+	}
 	return nil
 }
 
@@ -387,11 +392,11 @@ func (a API) InstallerRuns(context.Context) (bool, error) {
 }
 
 // UpgradeTalos installs another version and reboots.
-func (a API) UpgradeTalos(_ context.Context, image string) error {
+func (a API) UpgradeTalos(_ context.Context, image string, mode talos.RebootMode) error {
 	return a.write("UpgradeTalos", func() error {
 		err := a.install(image)
 		if err == nil {
-			a.m.Stage = Rebooting
+			a.m.Stage, a.m.RebootMode = Rebooting, mode
 		}
 		return err
 	})

@@ -2,6 +2,7 @@ package fakecluster
 
 import (
 	"bytes"
+	"context"
 	"regexp"
 
 	corev1 "k8s.io/api/core/v1"
@@ -35,4 +36,15 @@ func (m *Machine) joinTaints() []corev1.Taint {
 		return nil
 	}
 	return []corev1.Taint{{Key: v1alpha1.TaintOutdatedImage, Effect: corev1.TaintEffectNoSchedule}}
+}
+
+// DefaultBootEntry returns a name that changes with each installation, or an empty string with GRUB.
+func (a API) DefaultBootEntry(context.Context) (entry string, err error) {
+	m := a.m
+	m.cluster.Lock()
+	defer m.cluster.Unlock()
+	if !m.GRUB {
+		entry = "Talos-" + m.Talos + m.Next + ".efi"
+	}
+	return entry, a.reach("DefaultBootEntry")
 }

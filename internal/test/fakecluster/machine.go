@@ -35,6 +35,7 @@ type Machine struct {
 	ControlPlane       bool   // overrides the configured role
 	Fingerprint        string // of the maintenance mode certificate
 	Boots              int
+	RebootMode         talos.RebootMode // of the last request
 	Stage              string
 	Active, Persistent []byte             // configurations; nil in maintenance mode
 	Talos, Earlier     string             // the running version and the previous version
@@ -84,6 +85,8 @@ type Machine struct {
 	PullFails      bool          // the registry has no image
 	Mirror         []byte        // if set, pulls fail unless the active configuration contains these bytes
 	Rejects        string        // the error of the installer or of an etcd recovery
+	FailsEarly     bool          // the installer fails before it changes the default boot entry
+	FailsLate      bool          // the installer fails after that
 	FallsBack      bool          // fails to boot another version
 	Installing     chan struct{} // if set, an installation blocks until the channel is closed
 	InstallBlocked chan struct{} // if set, receives a value when an installation starts to block; needs a buffer

@@ -44,6 +44,11 @@ func upgrades(w *world) {
 	w.configTells("an installer of Talos 1.13 that fails", "w-4", reasons.RolledBack, "exited with code 1")
 
 	w.fleet.SetImage(installer113+"v1.13.10", simulator.Image{})
+	w.fault("w-4", true, simulator.FaultUpgradeFailsLate)
+	w.retry("w-4", "late")
+	w.configTells(simulator.FaultUpgradeFailsLate, "w-4", reasons.RolledBack, "failed to create boot entry")
+
+	w.fault("w-4", false, simulator.FaultUpgradeFailsLate)
 	w.fault("w-4", true, simulator.FaultUpgradeRollsBack)
 	w.retry("w-4", "1")
 	w.configTells(simulator.FaultUpgradeRollsBack, "w-4", reasons.RolledBack, "fell back")

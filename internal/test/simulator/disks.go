@@ -57,6 +57,15 @@ type bootEntry struct {
 	schematic string // that an image factory made the image from; empty: none did
 	platform  string
 	cmdline   string // of the kernel
+	index     int    // distinguishes two entries of one version
+}
+
+// fileName is the name under which systemd-boot knows the entry.
+func (e bootEntry) fileName() string {
+	if e.index == 0 {
+		return "Talos-" + e.version + ".efi"
+	}
+	return fmt.Sprintf("Talos-%s~%d.efi", e.version, e.index)
 }
 
 // A diskSet is everything of a machine that outlives a reboot: its disks and what lies on them. The content of the
@@ -124,7 +133,20 @@ func (s *diskSet) upgrade(entry bootEntry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
+	for _, e := range []bootEntry{s.boot, s.other} {
+		if e.version == entry.version {
+			entry.index = max(entry.index, e.index+1)
+		}
+	}
 	s.other, s.boot, s.unproved = s.boot, entry, true
+}
+
+// dropOther deletes the entry that is not the default, which is the first write of an installer.
+func (s *diskSet) dropOther() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	s.other = bootEntry{}
 }
 
 // rollback makes the other boot entry the default; it reports false if there is none.

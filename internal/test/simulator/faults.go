@@ -27,6 +27,7 @@ const (
 	FaultNoBootMedia       = "no-boot-media"
 	FaultDiskLost          = "disk-lost"
 	FaultUpgradeFails      = "upgrade-fails"
+	FaultUpgradeFailsLate  = "upgrade-fails-late"
 	FaultUpgradeHangs      = "upgrade-hangs"
 	FaultUpgradeRollsBack  = "upgrade-rolls-back"
 	FaultUpgradeNeverBoots = "upgrade-never-boots"
@@ -81,6 +82,7 @@ var faults = []Fault{
 		"mode."},
 	{FaultUpgradeFails, "The installer exits with a non-zero code: LifecycleService.Upgrade still returns OK, and the legacy " +
 		"sequence fails fatally."},
+	{FaultUpgradeFailsLate, "The installer exits with a non-zero code after it has made the new version the default boot entry."},
 	{FaultUpgradeHangs, "The installer hangs before it writes anything, until this fault is off or the machine restarts."},
 	{FaultUpgradeRollsBack, "A newly installed version fails fatally in its first boot, so the machine reverts to the previous " +
 		"version."},

@@ -147,6 +147,8 @@ type MachineSpec struct {
 	// Installed says that Talos is on the first disk already, as with a disk image. Otherwise it boots from its media, and the
 	// first configuration installs it.
 	Installed bool
+	// BIOS makes the machine boot with GRUB. Default: UEFI and systemd-boot.
+	BIOS bool
 	// Disks are its block devices. Default: one of 20 GiB at /dev/sda.
 	Disks []Disk
 	// Memory is in bytes. Default: 4 GiB.

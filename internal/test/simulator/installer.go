@@ -101,9 +101,14 @@ func (i installer) upgrade(ctx context.Context, extraArgs []string) (exitCode in
 			return err
 		}
 		if err := i.copyAssets(ctx, i.s.m.faults.has(FaultUpgradeFails)); err != nil {
+			i.s.m.disks.dropOther()
 			return err
 		}
 		i.s.m.disks.upgrade(i.entry(cfg, extraArgs))
+		if i.s.m.faults.has(FaultUpgradeFailsLate) {
+			i.s.m.disks.proved(i.s.m.disks.entry()) // The installer has not written the tag for an automatic fallback.
+			return installerError{errors.New("failed to install bootloader: failed to create boot entry: simulated failure"), exitInstall}
+		}
 		return nil
 	})
 }
@@ -156,11 +161,11 @@ func (i installer) copyAssets(ctx context.Context, fails bool) error {
 	return nil
 }
 
-// entry is what the image becomes on disk. GRUB starts the kernel as the image says, unless the configuration is an older one: then
-// with the platform that runs and the arguments that the installer was given.
+// entry is what the image becomes on disk. The kernel starts with the arguments in the image. Only GRUB with an older configuration
+// uses the running platform and the arguments that the installer was given.
 func (i installer) entry(cfg config.Provider, extraArgs []string) bootEntry {
 	platform := i.platform
-	if cfg != nil && cfg.Machine() != nil && !cfg.Machine().Install().GrubUseUKICmdline() {
+	if i.s.m.spec.BIOS && cfg != nil && cfg.Machine() != nil && !cfg.Machine().Install().GrubUseUKICmdline() {
 		platform = i.s.booted.platform
 	} else {
 		extraArgs = nil
@@ -170,7 +175,7 @@ func (i installer) entry(cfg config.Provider, extraArgs []string) bootEntry {
 
 func newBootEntry(version, schematic, platform string, extraArgs ...string) bootEntry {
 	args := append([]string{constants.KernelParamPlatform + "=" + platform}, kernel.DefaultArgs(quirks.New(version))...)
-	return bootEntry{version, schematic, platform, strings.Join(append(args, extraArgs...), " ")}
+	return bootEntry{version: version, schematic: schematic, platform: platform, cmdline: strings.Join(append(args, extraArgs...), " ")}
 }
 
 // checkPath refuses a version that does not go over the one that runs.

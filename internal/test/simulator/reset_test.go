@@ -17,7 +17,11 @@ import (
 // bootstrapped adds a control plane whose (fake) etcd runs, and waits until it is ready.
 func bootstrapped(t *testing.T, f *Fleet, c *testCluster, name string) *Machine {
 	t.Helper()
-	m := configured(t, f, c, name, machinetype.TypeControlPlane)
+	return bootstrap(t, c, configured(t, f, c, name, machinetype.TypeControlPlane))
+}
+
+func bootstrap(t *testing.T, c *testCluster, m *Machine) *Machine {
+	t.Helper()
 	m.mu.Lock()
 	m.spec.PlatformConfig = nil // from here on its disk has it
 	m.mu.Unlock()

@@ -96,6 +96,7 @@ func (s *system) publishHardware() {
 	})
 	modify(s, runtime.NewSecurityStateSpec(runtime.NamespaceName), func(r *runtime.SecurityState) {
 		r.TypedSpec().SELinuxState = runtime.SELinuxStatePermissive
+		r.TypedSpec().BootedWithUKI = s.defaultEntryVariable() != nil
 	})
 	modify(s, runtime.NewPlatformMetadataSpec(runtime.NamespaceName, runtime.PlatformMetadataID), func(r *runtime.PlatformMetadata) {
 		r.TypedSpec().Platform = s.booted.platform

@@ -44,7 +44,23 @@ func (s *system) root() rootFS {
 	} {
 		r.files[name[1:]] = &fstest.MapFile{Data: []byte(content + "\n"), Mode: 0o444, ModTime: s.bootTime}
 	}
+	if variable := s.defaultEntryVariable(); variable != nil {
+		r.files["sys/firmware/efi/efivars/LoaderEntryDefault-4a67b082-0a4c-41cf-b6c7-440b29bb8c4f"] = &fstest.MapFile{Data: variable, Mode: 0o644}
+	}
 	return r
+}
+
+// defaultEntryVariable returns the UEFI variable of the default boot entry: its attributes and a name in UTF-16. It is nil without one.
+func (s *system) defaultEntryVariable() []byte {
+	entry := s.m.disks.entry()
+	if s.m.spec.BIOS || entry.version == "" {
+		return nil
+	}
+	variable := []byte{7, 0, 0, 0}
+	for _, c := range []byte(entry.fileName() + "\x00") {
+		variable = append(variable, c, 0)
+	}
+	return variable
 }
 
 // Open opens a file by its path without the leading slash.

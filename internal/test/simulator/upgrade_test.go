@@ -262,7 +262,9 @@ func TestUpgradeRevertsPermanently(t *testing.T) {
 func TestKernelArguments(t *testing.T) {
 	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
-	m := bootstrapped(t, f, c, "cp")
+	m := addMachine(t, f, MachineSpec{Name: "cp", Installed: true, BIOS: true, PlatformConfig: c.config(t, machinetype.TypeControlPlane)})
+	awaitServices(t, m)
+	bootstrap(t, c, m)
 	apply(t, c.client(t, m), bytes.Replace(m.InstalledConfig(), []byte(" grubUseUKICmdline: true"),
 		[]byte(" extraKernelArgs: [mitigations=off]\n        grubUseUKICmdline: false"), 1))
 
