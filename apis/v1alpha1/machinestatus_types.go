@@ -30,7 +30,7 @@ type TalosMachineObservation struct {
 	// +optional
 	// +listType=atomic
 	Extensions []string `json:"extensions,omitempty"`
-	// Image has the further properties of the running Talos image that an installer must keep.
+	// Image has the properties of the running Talos image that an installer must keep.
 	// +optional
 	Image *ImageObservation `json:"image,omitempty"`
 	// Stage is the machine stage that Talos reports: maintenance, installing, booting, running, rebooting, resetting or upgrading. It is

@@ -30,7 +30,7 @@ type Rollout struct {
 	// RebootMode selects how the provider reboots machines. A reboot with kexec is faster, but does not prove that the firmware and the boot
 	// loader can start the machine. Talos uses kexec only if the machine supports it, and chooses the mode of a rollback or a reset itself.
 	//
-	//   - Auto: the first machine that gets an installer reboots through its firmware. All other reboots use kexec. This is the default.
+	//   - Auto: at least the first machine that gets an installer reboots through its firmware. Other reboots use kexec. This is the default.
 	//   - PowerCycle: every reboot passes through the firmware.
 	//   - Kexec: every reboot uses kexec.
 	// +optional

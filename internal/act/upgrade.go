@@ -68,7 +68,7 @@ func (a *Actor) installTalos(ctx context.Context, j Job, d step.Act, t Target, m
 	record.At, record.NodeBefore = metav1.NewTime(a.clock.Now()), string(d.NodeBefore)
 	if before.Change == record.Change && before.Prepared && (before.BootID == "" || before.BootID == t.BootID) {
 		record.Prepared, record.BootID = true, before.BootID // The change was postponed and is now retried.
-		record.BootEntry, record.Why = before.BootEntry, before.Why
+		record.BootEntry, record.Why, record.Withdrawn = before.BootEntry, before.Why, before.Withdrawn
 		return a.recordChange(ctx, j.Object, record)
 	}
 	return a.advanceInstall(ctx, j, d, t, m, before, record)

@@ -36,7 +36,7 @@ func merge(ofCluster, ofMachine *v1alpha1.Installer) (i installer.Spec) {
 // factory image without a platform, and their topologies dropped empty lists.
 func EarlierInstaller(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) installer.Spec {
 	ofCluster, ofMachine := c.Spec.ForProvider.Installer, ownInstaller(m)
-	if m.GetLabels()[topology.LabelTopology] != "" {
+	if m != nil && m.GetLabels()[topology.LabelTopology] != "" {
 		ofCluster, ofMachine = withoutEmptyLists(ofCluster), withoutEmptyLists(ofMachine)
 	}
 	i := merge(ofCluster, ofMachine)

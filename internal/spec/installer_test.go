@@ -16,7 +16,10 @@ func TestInstallerLevels(t *testing.T) {
 	type level = v1alpha1.Installer
 	list := func(all ...string) *[]string { return new(append([]string{}, all...)) }
 	id := func(extensions, args []string) installer.Spec {
-		return installer.Spec{Schematic: imagefactory.New(extensions, args, imagefactory.Overlay{}).ID(), Contents: &installer.Contents{KernelArgs: args}}
+		return installer.Spec{
+			Schematic: imagefactory.New(extensions, args, imagefactory.Overlay{}).ID(),
+			Contents:  &installer.Contents{KernelArgs: args},
+		}
 	}
 	board := imagefactory.Overlay{Name: "board", Image: "a/b"}
 	for name, tc := range map[string]struct {

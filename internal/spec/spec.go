@@ -68,6 +68,11 @@ func Build(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) string {
 	return strings.TrimSpace(c.DesiredVersions().Talos + " " + Installer(c, m, "").SchematicID())
 }
 
+// EarlierBuild is like Build, with the result that earlier releases have recorded.
+func EarlierBuild(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) string {
+	return strings.TrimSpace(c.DesiredVersions().Talos + " " + EarlierInstaller(c, m).SchematicID())
+}
+
 // certSANs returns the SANs from the spec plus the host at which the provider reaches the machine. Talos includes its own IP addresses,
 // but not DNS names or NAT addresses. Without that host, the provider could not connect after the machine is configured.
 func certSANs(declared []string, at string) []string {

@@ -144,7 +144,8 @@ func (v *renderResult) checkInstallImage(in machineconfig.Input, config []byte, 
 	patched := installer.Spec{Image: in.PatchedImage(config)}
 	switch {
 	case patched.Image == "":
-	case desired.SchematicID() == "" || patched.SchematicID() == desired.SchematicID():
+	case desired.SchematicID() == "" || patched.SchematicID() == desired.SchematicID() ||
+		installer.OmitsPlatform(desired.Image): // Earlier releases accepted any patch with such an image.
 		v.notes = append(v.notes, installer.PatchNotice)
 	default:
 		i := slices.IndexFunc(in.Patches, func(p machineconfig.Patch) bool { return bytes.Contains(p.Data, []byte(patched.Image)) })

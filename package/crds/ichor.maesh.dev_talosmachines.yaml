@@ -949,6 +949,35 @@ spec:
                       type: string
                     type: array
                     x-kubernetes-list-type: atomic
+                  image:
+                    description: Image has the properties of the running Talos image
+                      that an installer must keep.
+                    properties:
+                      customExtension:
+                        description: CustomExtension names one system extension of
+                          an image that no Image Factory has built.
+                        type: string
+                      deferral:
+                        description: |-
+                          Deferral is set if an earlier provider version has managed the machine. It holds the desired Talos version and the retry annotation of
+                          the cluster at that time. Until one of them changes, installer settings that the earlier version ignored start no upgrade.
+                        type: string
+                      factory:
+                        description: Factory is the host of the Image Factory that
+                          built the image, if the image names it.
+                        type: string
+                      overlay:
+                        description: Overlay is the name of the overlay for a single-board
+                          computer.
+                        type: string
+                      platform:
+                        description: Platform is the Talos platform, such as metal.
+                        type: string
+                      secureBoot:
+                        description: SecureBoot is true if the machine has booted
+                          with Secure Boot.
+                        type: boolean
+                    type: object
                   install:
                     description: Install is the progress of the machine from its first
                       configuration until it has joined the cluster. It is unset at

@@ -248,7 +248,8 @@ func (p *pki) initialTalosVersion(c *v1alpha1.TalosCluster) string {
 // defersUpgrade reports whether a machine runs an older Talos version than the spec, and the Secret forbids its upgrade.
 func (p *pki) defersUpgrade(c *v1alpha1.TalosCluster) bool {
 	return upgrade.IsBehind(c.DesiredVersions().Talos, c.Status.AtProvider.Versions.Talos) &&
-		connect.DefersUpgrade(p.secret.GetAnnotations(), spec.Build(c, nil))
+		(connect.DefersUpgrade(p.secret.GetAnnotations(), spec.Build(c, nil)) ||
+			connect.DefersUpgrade(p.secret.GetAnnotations(), spec.EarlierBuild(c, nil)))
 }
 
 // missingHistory returns the annotations that the Secret still lacks about the cluster's history: its initial Talos version and every

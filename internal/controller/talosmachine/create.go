@@ -77,13 +77,23 @@ func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine) (
 	if err := e.checkMayConfigure(ctx, mg); err != nil {
 		return act.Install{}, err
 	}
+	f, err := e.checkIsUnique(ctx, mg)
+	if err != nil {
+		return act.Install{}, err
+	}
 	if err := e.checkMayReceive(ctx, mg); err != nil {
 		return act.Install{}, err
 	}
 	if err := e.registerSchematic(ctx, mg); err != nil {
 		return act.Install{}, err
 	}
-	config, err := e.subject(mg).FirstConfig(ctx)
+	subject := e.subject(mg)
+	for _, m := range f.APIServers() {
+		if m.ID != idOf(mg) && !m.Deleting {
+			subject.Members = append(subject.Members, m.LastVersion)
+		}
+	}
+	config, err := subject.FirstConfig(ctx)
 	if errors.As(err, new(drift.RefusedError)) {
 		err = &conditionError{error: err, config: reasons.ConfigRejected}
 	}
@@ -91,9 +101,6 @@ func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine) (
 }
 
 // checkMayConfigure repeats the checks for a first configuration with uncached reads.
-//
-// Each TalosMachine saves the UUID that it has observed before it reads the others. Of two that observe the same UUID, at least the later
-// one therefore finds the other, so both are never configured. This needs no record that a crash or a restore could leave behind.
 func (e *external) checkMayConfigure(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	now := &v1alpha1.TalosMachine{}
 	if err := e.reader.Get(ctx, client.ObjectKeyFromObject(mg), now); err != nil {
@@ -120,13 +127,21 @@ func (e *external) checkMayConfigure(ctx context.Context, mg *v1alpha1.TalosMach
 		return fmt.Errorf("the SMBIOS UUID %q of the machine at %s must be recorded before the machine is configured; retrying",
 			uuid, mg.MaintenanceAddress())
 	}
+	return nil
+}
+
+// checkIsUnique returns uncached facts, or an error if another TalosMachine has the identity or the hostname of this one.
+//
+// Each TalosMachine saves the UUID that it has observed before it reads the others. Of two that observe the same UUID, at least the later
+// one therefore finds the other, so both are never configured. This needs no record that a crash or a restore could leave behind.
+func (e *external) checkIsUnique(ctx context.Context, mg *v1alpha1.TalosMachine) (facts.Cluster, error) {
 	f, err := e.survey.Objects(ctx, clusterOf(mg))
 	if err != nil {
-		return fmt.Errorf("cannot read the machines of the cluster: %w", err)
+		return f, fmt.Errorf("cannot read the machines of the cluster: %w", err)
 	}
 	m, ok := f.Machine(idOf(mg))
 	if !ok {
-		return fmt.Errorf("cannot configure TalosMachine %q: it no longer exists", mg.GetName())
+		return f, fmt.Errorf("cannot configure TalosMachine %q: it no longer exists", mg.GetName())
 	}
-	return cmp.Or(checkNoDuplicate(mg, m.SameMachine), checkUniqueHostname(mg, f))
+	return f, cmp.Or(checkNoDuplicate(mg, m.SameMachine), checkUniqueHostname(mg, f))
 }

@@ -147,7 +147,7 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 	case err != nil:
 		return err
 	case o.Live.Mode == facts.Maintenance && first:
-		e.observed.phase = phaseUnconfigured // The UUID must be in the status before the configuration is sent. See checkMayConfigure.
+		e.observed.phase = phaseUnconfigured // The UUID must be in the status before the configuration is sent. See checkIsUnique.
 		e.requeueSoon(mg)
 		return nil
 	case o.Live.Mode == facts.Maintenance:

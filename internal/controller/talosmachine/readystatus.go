@@ -55,7 +55,7 @@ func markReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 	addVolumeErrors(mg)
 }
 
-// isWorkerAwaitingImage is false for a control plane, because its upgrade may wait for the removal of the machine that it replaces.
+// isWorkerAwaitingImage is false for a control plane, because its upgrade may wait until a topology has added the other ones.
 func isWorkerAwaitingImage(m facts.Machine) bool {
 	node, _ := m.Node.Get()
 	return m.Role == facts.Worker && node.AwaitsImage

@@ -89,15 +89,18 @@ func afterKeyChange(v volume.Format, activeIn string) Config {
 
 // configs are the configurations that stories speak of.
 var configs = map[string]Config{
-	"withdrawn":           upgrade(Upgrade{Prepared: true, IsDefaultBoot: true}, Config{Last: lastUpgrade, Withdrawn: true}),
-	"withdrawn-unknown":   upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade, Withdrawn: true}),
-	"withdrawn-booted":    {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: lastUpgrade, Withdrawn: true},
-	"withdrawing":         upgrade(Upgrade{}, Config{Last: Last{Change: "image", Talos: talos, Withdrawn: true}, Underway: true}),
-	"withdrawn-schematic": upgrade(Upgrade{Prepared: true, IsDefaultBoot: true}, Config{Last: Last{Change: "image", Talos: "v1.13.9"}, Withdrawn: true}),
-	"failed-early":        upgrade(Upgrade{FellBack: true}, Config{Last: lastFailure, Underway: true}),
-	"failed-late":         upgrade(Upgrade{Prepared: true, IsDefaultBoot: true}, Config{Last: lastFailure, Withdrawn: true, Underway: true}),
-	"failed-with-grub":    upgrade(Upgrade{Prepared: true}, Config{Last: lastFailure, Withdrawn: true, Underway: true}),
-	"installed-idle":      upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade}),
+	"withdrawn":         upgrade(Upgrade{Prepared: true, IsDefaultBoot: true}, Config{Last: lastUpgrade, Withdrawn: true}),
+	"withdrawn-unknown": upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade, Withdrawn: true}),
+	"withdrawn-booted":  {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: lastUpgrade, Withdrawn: true},
+	"withdrawing":       upgrade(Upgrade{}, Config{Last: Last{Change: "image", Talos: talos, Withdrawn: true}, Underway: true}),
+	"withdrawn-schematic": upgrade(
+		Upgrade{Prepared: true, IsDefaultBoot: true},
+		Config{Last: Last{Change: "image", Talos: "v1.13.9"}, Withdrawn: true},
+	),
+	"failed-early":     upgrade(Upgrade{FellBack: true}, Config{Last: lastFailure, Underway: true}),
+	"failed-late":      upgrade(Upgrade{Prepared: true, IsDefaultBoot: true}, Config{Last: lastFailure, Withdrawn: true, Underway: true}),
+	"failed-with-grub": upgrade(Upgrade{Prepared: true}, Config{Last: lastFailure, Withdrawn: true, Underway: true}),
+	"installed-idle":   upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade}),
 	"withdrawn-and-drifted": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false), Change: "c1", Last: lastUpgrade,
 		Withdrawn: true, Overdue: true,

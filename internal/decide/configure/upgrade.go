@@ -20,13 +20,13 @@ func (h *change) describeUpgrade() {
 	if c.Upgrade.WithReboot {
 		h.By = step.UpgradeTalos
 	}
-	if !c.Withdrawn {
-		return
+	if c.Withdrawn {
+		h.By = step.Rollback // It switches to the other boot entry, which is the running version.
 	}
-	h.By = step.Rollback // It switches to the other boot entry, which is the running version.
 	switch {
-	case c.Last.Why != "":
+	case c.Last.Why != "" && c.Upgrade.Prepared:
 		h.Purpose = " into its current version, because a failed installer has changed its default boot entry"
+	case !c.Withdrawn:
 	case facts.Is(h.Live.TalosVersion, c.Last.Talos):
 		h.Purpose = " into its current image, because the spec no longer has the installed schematic"
 	default:
@@ -43,7 +43,7 @@ func (h change) checkWithdrawn() step.Decision {
 	if h.c.Last.Why != "" {
 		return step.Refuse{Refusal: guard.Refuse(reasons.Upgrading,
 			"Correct the cause, drain its Node, and run talosctl reboot --mode=powercycle while you can reach its console",
-			"%s failed to install Talos %s: %s. Its next boot may start either version, because the menu of GRUB cannot be read. No other "+
+			"%s failed to install Talos %s: %s. Its next boot may start either version, because its default boot entry is unknown. No other "+
 				"machine is changed", h.Machine.Name, h.c.Upgrade.Version, h.c.Last.Why)}
 	}
 	return step.Refuse{Refusal: guard.Refuse(reasons.Upgrading,

@@ -15,7 +15,7 @@ func Leave(f facts.Cluster, t facts.MachineID) *Refusal { return runChecks(f, t,
 // that no other control plane is out of service. The member still counts as a voter during the reboot. The only control plane may be
 // rebooted if the user accepts downtime.
 func Reboot(f facts.Cluster, t facts.MachineID) *Refusal {
-	if r := Identity(f, t); r != nil || (f.Rollout.AcceptDowntime && isOnlyControlPlane(f, t)) {
+	if r := Identity(f, t); r != nil || (isOnlyControlPlane(f, t) && (f.Rollout.AcceptDowntime || hasNoWorkloads(f))) {
 		return r
 	}
 	if r := runChecks(f, t, true, rebootChecks); r != nil {
@@ -60,4 +60,17 @@ func isOnlyControlPlane(f facts.Cluster, t facts.MachineID) bool {
 // too, but only after several minutes. Teardown does not check the delete permission or the control plane count.
 func Teardown(f facts.Cluster, t facts.MachineID) *Refusal {
 	return runChecks(f, t, false, teardownChecks)
+}
+
+// hasNoWorkloads reports whether all Nodes still wait for their Talos image, so that the downtime of the cluster affects no workload.
+func hasNoWorkloads(f facts.Cluster) bool {
+	isTainted := false
+	for i := range f.Machines {
+		node, known := f.Machines[i].Node.Get()
+		if !known || (node.Exists && !node.AwaitsImage) {
+			return false
+		}
+		isTainted = isTainted || node.Exists
+	}
+	return isTainted
 }

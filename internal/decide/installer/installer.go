@@ -1,5 +1,5 @@
 // Package installer compares the Talos image that a machine runs with its spec, and selects the installer. It must never select one that
-// loses a part of the running image, unless the spec says so.
+// loses a part of the running image, unless the spec requires that.
 package installer
 
 import (
@@ -86,11 +86,14 @@ func (s Spec) ChangesSchematic(running string) bool {
 	return desired != "" && desired != running && (!IsPlain(desired) || !IsPlain(running))
 }
 
-// withPatch returns the spec with the image of a patch. A first installation uses that image as it is. An upgrade takes only the schematic
-// and the factory from a factory image, and ignores the stock image, which talosctl writes into every configuration.
+// withPatch returns the spec with the image of a patch. A first installation uses that image as it is. An upgrade prefers the installer
+// in the spec, and ignores an image without customizations, which talosctl writes into every configuration. From another factory image,
+// it takes only the schematic and the factory.
 func (s Spec) withPatch(r Running) Spec {
-	switch patched := parse(s.Patched); {
-	case s.Patched == "", r.IsInstalled && (patched.isStock() || s.SchematicID() != ""):
+	patched := parse(s.Patched)
+	isDefault := patched.isStock() || (patched.schematic == plainSchematic && patched.factory == OfficialFactory)
+	switch {
+	case s.Patched == "", r.IsInstalled && (isDefault || s.Image != "" || s.Schematic != ""):
 		s.Patched = ""
 	case r.IsInstalled && patched.schematic != "" && !patched.hasDigest:
 		s.Image, s.Schematic, s.Factory = "", patched.schematic, patched.factory
@@ -125,7 +128,7 @@ func (s Spec) checkImage(r Running) error {
 	case r.Platform != "" && image.name != "" && image.name != want:
 		return fmt.Errorf("%s is a %s, but this machine needs a %s. Set installer.schematic instead of the image, so that each machine "+
 			"gets the image for its platform", field, image.name, want)
-	case image.isStock():
+	case image.isStock() || (s.Patched != "" && image.schematic == plainSchematic):
 		return checkOverlay(r)
 	}
 	return nil
@@ -154,13 +157,15 @@ func (s Spec) checkSigner(r Running, schematic, factory string) error {
 		return nil
 	}
 	return fmt.Errorf("the machine uses Secure Boot, and its firmware may reject an installer from %s, because the running image is from "+
-		"%s. Set installer.image to a signed installer. Or set installer.schematic to %s with the installer.factory that has signed the "+
-		"running image", factory, cmp.Or(r.Factory, "an unknown source"), schematic)
+		"%s. Set installer.image to a signed installer. Or set installer.schematic and the installer.factory that has signed the running "+
+		"image. That factory must have the schematic %s", factory, cmp.Or(r.Factory, "an unknown source"), schematic)
 }
 
 // checkContents checks the customizations that the spec names. A schematic ID is taken as it is.
 func (s Spec) checkContents(r Running) error {
 	switch {
+	case s.Patched != "" && s.Schematic != r.Schematic: // A patch may be older than the running image.
+		return checkOverlay(r)
 	case s.Contents == nil:
 		return nil
 	case s.Contents.Overlay == "" && r.Overlay != "":

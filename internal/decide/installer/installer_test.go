@@ -62,10 +62,15 @@ func TestSelect(t *testing.T) {
 			spec: Spec{Patched: private + "/installer/" + b + ":v1.12.0"}, running: installed(Running{Platform: "nocloud"}),
 			want: built(private, "nocloud-installer", b),
 		},
+		"PatchedPlain":   {spec: Spec{Patched: official(metal, plainSchematic)}, running: installed(board), want: official(metal, a)},
+		"PatchedOverlay": {spec: Spec{Patched: official(metal, b)}, running: installed(board), stop: "overlay rpi_generic"},
+		"ImagePrecedesPatch": {
+			spec: Spec{Image: custom + ":" + v13, Patched: official(metal, b)}, running: installed(Running{}), want: custom + ":" + v13,
+		},
 		"SchematicPrecedesPatch": {spec: Spec{Schematic: a, Patched: custom + ":" + v13}, running: installed(Running{}), want: official(metal, a)},
 
 		"OwnKeys":           {running: secure("", ""), stop: "is from an unknown source"},
-		"UnnamedFactory":    {running: secure(a, ""), stop: "installer.schematic to " + a},
+		"UnnamedFactory":    {running: secure(a, ""), stop: "must have the schematic " + a},
 		"OtherFactory":      {spec: Spec{Schematic: b}, running: secure(a, private), stop: "is from " + private},
 		"SameFactory":       {spec: Spec{DefaultFactory: private}, running: secure(plainSchematic, private), want: built(private, signed, plainSchematic)},
 		"OfficiallySigned":  {spec: Spec{DefaultFactory: private}, running: secure(plainSchematic, OfficialFactory), want: official(signed, plainSchematic)},

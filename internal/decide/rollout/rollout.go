@@ -88,8 +88,14 @@ func (r *candidate) awaitHolds() step.Decision {
 	return r.WaitIfHeld(r.Machine.Name, "Its configuration was not changed")
 }
 
+// isUnused reports whether the Node has never taken workloads. Its change disrupts none, and a rollout check may need it to take some.
+func (r *candidate) isUnused() bool {
+	node, _ := r.Machine.Node.Get()
+	return node.AwaitsImage
+}
+
 func (r *candidate) awaitWindow() step.Decision {
-	if r.Cluster.Rollout.WindowClosed == "" {
+	if r.Cluster.Rollout.WindowClosed == "" || r.isUnused() {
 		return nil
 	}
 	return r.Wait(reasons.OutsideWindow, "Changes start only within spec.forProvider.rollout.windows of TalosCluster %s. %s. Resumes "+
@@ -98,7 +104,7 @@ func (r *candidate) awaitWindow() step.Decision {
 }
 
 func (r *candidate) awaitChecks() step.Decision {
-	if r.Cluster.Rollout.UnmetCheck == "" {
+	if r.Cluster.Rollout.UnmetCheck == "" || r.isUnused() {
 		return nil
 	}
 	return r.Wait(reasons.CheckUnmet, "Changes start only when spec.forProvider.rollout.checks of TalosCluster %s pass: %s. Resumes "+

@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/maesh/provider-ichor/internal/compat"
 )
@@ -12,26 +11,32 @@ import (
 type Installed struct {
 	// Version is the installed Talos version, and Desired is the version for new machines.
 	Version, Desired string
-	// Cluster lists the Talos versions that the members run.
-	Cluster        []string
-	IsControlPlane bool
+	// Members lists the Talos versions of the other control planes that stay in the cluster.
+	Members                        []string
+	IsControlPlane, IsBootstrapped bool
 	// ChangesSchematic is true if the spec has another schematic than the machine.
 	ChangesSchematic bool
 }
 
 // Check returns an error if the machine cannot join, or cannot get the desired image afterward.
 func (m Installed) Check() error {
-	hasNewerEtcd := func(v string) bool { return compat.Newer(v, m.Version) && compat.ChangesEtcd(m.Version, v) }
+	oldest := compat.Oldest(m.Members) // The oldest member determines the version of an etcd cluster.
 	switch isNewer := compat.Newer(m.Version, m.Desired); {
 	case isNewer && (m.ChangesSchematic || !SameMinor(m.Version, m.Desired)):
 		return m.Refuse("the provider does not downgrade it to " + m.Desired)
 	case !isNewer && compat.CheckTalosStep([]string{m.Version}, m.Desired) != nil:
 		return m.Refuse("an upgrade to " + m.Desired + " would skip a minor version")
-	case m.IsControlPlane && slices.ContainsFunc(m.Cluster, hasNewerEtcd):
+	case m.IsControlPlane && compat.Newer(oldest, m.Version) && compat.ChangesEtcd(m.Version, oldest):
 		return m.Refuse("its etcd is too old to join the cluster")
+	case m.IsControlPlane && compat.CheckEtcdStep([]string{m.Version}, m.Desired) != nil:
+		return m.Refuse("its etcd is too old for an upgrade to " + m.Desired)
 	}
 	return nil
 }
+
+// TakesTaint reports whether the Node may refuse workloads until the upgrade. A control plane that joins a running cluster is upgraded
+// only after the removal of the machine that it replaces, and the drain of that machine may need its Node.
+func (m Installed) TakesTaint() bool { return !m.IsControlPlane || !m.IsBootstrapped }
 
 // Refuse returns the error for a machine that needs another installation. A boot medium halts while Talos is on a disk.
 func (m Installed) Refuse(problem string) error {

@@ -5,20 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/installer"
-)
-
-const (
-	// installerStart is how long an install request from a terminated process may still be in transit.
-	installerStart = time.Minute
-	// installerHang is the time after which an installer is assumed to be done. An installer can block indefinitely on output that no caller
-	// reads.
-	installerHang = 30 * time.Minute
 )
 
 // Talos compares the Talos build of a machine with the desired one.
@@ -31,8 +22,8 @@ type Talos struct {
 	// Schematic is the image schematic of the machine. DesiredSchematic is empty if the spec accepts any.
 	Schematic        facts.Known[string]
 	DesiredSchematic string
-	// Deferred is true if the upgrade to this build waits for the user's confirmation. WasIgnored is like it, for a schematic that
-	// earlier releases did not compare.
+	// Deferred is true if the upgrade to this build waits for the user's confirmation. WasIgnored is true if the schematic waits
+	// for it, because earlier releases did not compare that setting.
 	Deferred, WasIgnored bool
 
 	// The remaining fields are expensive to compute. Plan reads them only if IsDue is true or the last change is an open upgrade.
@@ -112,12 +103,11 @@ func (t Talos) isWithdrawn(last configure.Last) bool {
 // That entry must be the running image before a retry, which deletes all other images, and before a power cut.
 func (t Talos) trackFailure(c configure.Config, last Installation) configure.Config {
 	changed, known := last.EntryChanged.Get()
-	if c.Last.Withdrawn { // The rollback restores the entry before the machine reboots.
-		changed, known = true, true
-	}
 	c.Withdrawn = changed || !known
+	// A rollback restores the entry before the machine reboots. It must not be repeated, and the failure is recorded after the reboot.
+	reboots := c.Withdrawn || c.Last.Withdrawn
 	c.Kind, c.Upgrade = configure.TalosUpgrade, configure.Upgrade{
-		Version: c.Last.Talos, Image: c.Last.Change, Prepared: c.Withdrawn, IsDefaultBoot: changed, FellBack: !c.Withdrawn,
+		Version: c.Last.Talos, Image: c.Last.Change, Prepared: reboots, IsDefaultBoot: changed, FellBack: !reboots,
 	}
 	return c
 }
@@ -160,6 +150,9 @@ func (t Talos) check() error {
 	return compat.CheckTalosStep([]string{running}, t.Desired)
 }
 
+// isCanceled reports whether a rollback has withdrawn an upgrade that had not failed.
+func isCanceled(last configure.Last) bool { return last.Withdrawn && last.Why == "" }
+
 // track returns c as an upgrade to a version, with the progress of that upgrade.
 func (t Talos) track(c configure.Config, version, image string, last Installation) configure.Config {
 	running, _ := t.Running.Get()
@@ -171,30 +164,8 @@ func (t Talos) track(c configure.Config, version, image string, last Installatio
 		Version: version, Image: image, WithReboot: withReboot,
 		Prepared:      recorded && installed,
 		IsDefaultBoot: last.Prepared && sameBoot && !withReboot,
-		FellBack:      recorded && last.BootID != "" && !sameBoot && (last.Prepared || last.Again) && (!c.Last.Withdrawn || c.Last.Why != ""),
+		FellBack:      recorded && last.BootID != "" && !sameBoot && (last.Prepared || last.Again) && !isCanceled(c.Last),
 		Irreversible:  !c.Withdrawn && compat.ChangesEtcd(running, version),
 	}
 	return c
-}
-
-// InstallerEnded uses the age of an installer without a recorded result to determine whether it has ended. tracked is true if this
-// process knows the result. If the return value is unknown, the caller must query the machine.
-//
-// A second installation in one boot would overwrite the running version, and a reboot would interrupt the installer.
-func InstallerEnded(age time.Duration, tracked bool) facts.Known[bool] {
-	switch {
-	case age < installerStart || tracked:
-		return facts.Of(false)
-	case age > installerHang:
-		return facts.Of(true)
-	}
-	return facts.Unknown[bool]("the installer may still be running")
-}
-
-// ReplacedBootEntry reports whether an upgrade has installed an image that the machine does not run. Talos has two boot entries, so that
-// installation has replaced the image that the machine ran before.
-func ReplacedBootEntry(version string, last Installation, live facts.Live) bool {
-	running, known := live.TalosVersion.Get()
-	isBeforeReboot := last.BootID == "" || facts.Is(live.BootID, last.BootID)
-	return known && (last.Prepared || last.BootID != "") && (isBeforeReboot || compat.Newer(version, running))
 }

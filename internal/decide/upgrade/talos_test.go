@@ -92,7 +92,7 @@ func TestPlan(t *testing.T) {
 		"FailedEarly":          {recorded(installed(facts.Of(false)), failed), newer + " fell-back"},
 		"FailedLate":           {recorded(installed(facts.Of(true)), failed), newer + " default prepared withdrawn"},
 		"FailedWithGRUB":       {recorded(installed(facts.Unknown[bool]("GRUB")), failed), newer + " prepared withdrawn"},
-		"FailedAndRollingBack": {recorded(installed(facts.Of(false)), failed, rolledBack), newer + " default prepared withdrawn"},
+		"FailedAndRollingBack": {recorded(installed(facts.Of(false)), failed, rolledBack), newer + " prepared"},
 		"FailedAndRolledBack":  {recorded(Installation{BootID: "earlier", Prepared: true}, failed, rolledBack), newer + " fell-back one-way"},
 		"SchematicInstalled":   {otherSchematic("new"), current + " default prepared"},
 		"SchematicWithdrawn":   {otherSchematic(""), current + " default prepared withdrawn"},
@@ -150,5 +150,17 @@ func TestReplacedBootEntry(t *testing.T) {
 		if got := ReplacedBootEntry(tc.version, tc.last, facts.Live{TalosVersion: facts.Of(current), BootID: facts.Of("boot")}); got != tc.want {
 			t.Errorf("%s: got %t", name, got)
 		}
+	}
+}
+
+func TestEntryChanged(t *testing.T) {
+	const before = "Talos-" + current + ".efi"
+	for after, want := range map[string]bool{before: false, "Talos-" + older + ".efi": false, "Talos-" + current + "~1.efi": true} {
+		if !facts.Is(EntryChanged(before, after, current), want) {
+			t.Errorf("the entry %s must count as changed: %t", after, want)
+		}
+	}
+	if EntryChanged("", "", newer).IsKnown() {
+		t.Error("a missing entry counts as known")
 	}
 }

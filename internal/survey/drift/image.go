@@ -1,6 +1,7 @@
 package drift
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -36,14 +37,15 @@ func (s Subject) installed() upgrade.Installed {
 	version, _ := s.Live.TalosVersion.Get()
 	t, cluster := s.talosBuild(), s.Cluster.Status.AtProvider.Versions.Talos
 	return upgrade.Installed{
-		Version: version, Desired: upgrade.ForJoin(t.Desired, cluster), Cluster: cluster,
+		Version: version, Desired: upgrade.ForJoin(t.Desired, cluster), Members: s.Members,
+		IsBootstrapped: s.Cluster.GetAnnotations()[v1alpha1.AnnotationBootstrapped] != "",
 		IsControlPlane: s.Machine.Spec.ForProvider.Role == v1alpha1.RoleControlPlane, ChangesSchematic: t.DesiredSchematic != "",
 	}
 }
 
 // checkFirstImage checks the installer that a machine runs for its first configuration, or in the upgrade that follows it.
 func (s Subject) checkFirstImage(in machineconfig.Input, config []byte) error {
-	if s.isInstalled() && in.JoinTaint == nil {
+	if s.isInstalled() && !s.talosBuild().IsDue() {
 		return nil
 	}
 	desired := s.installer()
@@ -73,7 +75,7 @@ func (c *comparison) renderWithImage(in machineconfig.Input) (config []byte, not
 	if config, err = c.render(in); err != nil {
 		return nil, "", err
 	}
-	have, want := machineconfig.CmdlineOf(c.actual.Active), machineconfig.CmdlineOf(config)
+	have, want := cmdlineOf(c.actual.Active, running), cmdlineOf(config, running)
 	desired.Patched, desired.IgnoresKernelArgs = in.PatchedImage(config), want.IgnoresImage
 	if c.talos.Image, c.talos.ImageErr = installer.Select(desired, running); c.talos.ImageErr != nil && desired.Patched == "" {
 		in.InstallImage = cmp.Or(running.Configured, in.InstallImage) // The configuration may be the only record of a custom image.
@@ -87,4 +89,12 @@ func (c *comparison) renderWithImage(in machineconfig.Input) (config []byte, not
 		notice = installer.PatchNotice
 	}
 	return config, notice, nil
+}
+
+// cmdlineOf skips the parsing in the common case, in which the configuration cannot affect the kernel arguments.
+func cmdlineOf(config []byte, running installer.Running) installer.Cmdline {
+	if !running.UsesGRUB && !bytes.Contains(config, []byte("extraKernelArgs")) {
+		return installer.Cmdline{}
+	}
+	return machineconfig.CmdlineOf(config)
 }

@@ -36,6 +36,8 @@ type Subject struct {
 	Cluster *v1alpha1.TalosCluster
 	Machine *v1alpha1.TalosMachine
 	survey.Observation
+	// Members lists the Talos versions of the other control planes. Only FirstConfig needs it.
+	Members []string
 }
 
 // A RefusedError means that a valid configuration does not fit the boot medium or the hardware of a machine.
@@ -132,7 +134,7 @@ func (s Subject) input(ctx context.Context, version string, running []byte) (mac
 		in.KubernetesVersion = upgrade.ForJoin(in.KubernetesVersion, cluster.Kubernetes)
 		in.KubeletVersion = upgrade.KubeletForJoin(in.KubeletVersion, cluster.Kubernetes)
 		in.InstallImage, _ = installer.Select(desired, s.runningImage()) // FirstConfig checks the rendered image.
-		if s.isInstalled() && s.talosBuild().IsDue() {
+		if s.isInstalled() && s.talosBuild().IsDue() && s.installed().TakesTaint() {
 			in.JoinTaint = &machineconfig.Taint{Key: v1alpha1.TaintOutdatedImage, Effect: string(corev1.TaintEffectNoSchedule)}
 		}
 	}

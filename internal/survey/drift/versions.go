@@ -17,9 +17,11 @@ import (
 
 // talosBuild returns the inexpensive fields of the Talos comparison.
 func (s Subject) talosBuild() upgrade.Talos {
+	defers := s.Access.DefersUpgrade
 	t := upgrade.Talos{
 		Cluster: s.Cluster.GetName(), Running: s.Live.TalosVersion, Desired: s.Cluster.DesiredVersions().Talos,
-		DesiredSchematic: s.installer().SchematicID(), Deferred: s.Access.DefersUpgrade(spec.Build(s.Cluster, s.Machine)),
+		DesiredSchematic: s.installer().SchematicID(),
+		Deferred:         defers(spec.Build(s.Cluster, s.Machine)) || defers(spec.EarlierBuild(s.Cluster, s.Machine)),
 	}
 	if image, known := s.Image.Get(); known {
 		t.Schematic = facts.Of(image.Schematic)
@@ -61,7 +63,7 @@ func (c *comparison) planUpgrade(ctx context.Context) (err error) {
 	return err
 }
 
-// entryChanged reads whether the default boot entry differs from the one before the last installation.
+// entryChanged reads whether the last installation has made its image the default boot entry.
 func (c *comparison) entryChanged(ctx context.Context) (facts.Known[bool], error) {
 	if c.runningImage().UsesGRUB {
 		return facts.Unknown[bool]("the menu of GRUB cannot be read"), nil
@@ -70,7 +72,7 @@ func (c *comparison) entryChanged(ctx context.Context) (facts.Known[bool], error
 	if err != nil {
 		return facts.Known[bool]{}, fmt.Errorf("cannot check what the failed Talos installer has changed on %q: %w", c.Machine.GetName(), err)
 	}
-	return facts.Of(entry != c.record.BootEntry), nil
+	return upgrade.EntryChanged(c.record.BootEntry, entry, c.record.TalosVersion()), nil
 }
 
 func (c *comparison) installerEnded(ctx context.Context) (bool, error) {

@@ -46,7 +46,7 @@ var (
 	atCreation   = effect{reboot: No, deferred: "does not change an existing volume; it takes effect only when the volume is created"}
 	atNextBoot   = effect{reboot: No, deferred: "can grow an existing volume at the next boot, but never shrinks it"}
 	atUpgrade    = effect{reboot: No, deferred: "does not update existing Kubernetes objects before the next Talos or Kubernetes upgrade"}
-	addOnSwitch  = effect{reboot: No, deferred: "never deletes or updates the Kubernetes objects of a disabled add-on; delete them with kubectl"}
+	addOnSwitch  = effect{reboot: No, deferred: "never deletes or updates the objects of a disabled add-on; delete them with kubectl"}
 	userManifest = effect{reboot: No, deferred: "creates only missing Kubernetes objects; existing objects are updated only by an " +
 		"upgrade with rollout.syncUserManifests"}
 )

@@ -99,7 +99,7 @@ var imageStories = []story{
 				do:    setInstaller(&v1alpha1.Installer{Image: customInstaller}), ends: installedFrom(customInstaller),
 			},
 			{
-				words: "Or set installer.schematic to " + schematicA + " with the installer.factory that has signed the running image",
+				words: "Or set installer.schematic and the installer.factory that has signed the running image",
 				do:    setInstaller(&v1alpha1.Installer{Schematic: schematicA, Factory: "signer.example.org"}),
 				ends:  installedFrom("signer.example.org/metal-installer-secureboot/" + schematicA),
 			},
@@ -202,6 +202,21 @@ func addInstalled(version string) func(*world) {
 	}
 }
 
+func TestNewClusterFromOlderDiskImage(t *testing.T) {
+	w := newWorld(t)
+	young(1, func(w *world) {
+		for _, b := range w.Machines {
+			b.Talos, b.SystemDisk = "v1.13.8", "/dev/sda"
+		}
+	}, "cp-1", "w-1")(w)
+	for _, name := range []string{"cp-1", "w-1"} {
+		w.await(name+" has joined with the taint", func(w *world) bool { return w.Node(name) != nil && spec.AwaitsImage(w.Node(name)) })
+	}
+	for _, name := range []string{"cp-1", "w-1"} {
+		w.await(name+" takes workloads", func(w *world) bool { return runsTalos(name)(w) && !spec.AwaitsImage(w.Node(name)) })
+	}
+}
+
 // installedStories follow the messages for a machine that skips the installer.
 var installedStories = []story{
 	{
@@ -217,7 +232,8 @@ var installedStories = []story{
 		},
 	},
 	{
-		name: "OlderOnDisk", told: readyOf("w-2"),
+		name:  "OlderOnDisk",
+		told:  readyOf("w-2"),
 		begin: func(w *world) { addInstalled("v1.13.8")(w); w.pause("later") },
 		ends: func(w *world) bool {
 			isTainted := spec.AwaitsImage(w.Node("w-2"))
@@ -226,6 +242,8 @@ var installedStories = []story{
 			}
 			return !isTainted && ready("w-2")(w) && runsTalos("w-2")(w)
 		},
-		ways: []follow{{words: "Resumes automatically after the upgrade that ConfigApplied describes", do: func(w *world, _ string) { w.pause("") }}},
+		ways: []follow{
+			{words: "Resumes automatically after the upgrade that ConfigApplied describes", do: func(w *world, _ string) { w.pause("") }},
+		},
 	},
 }

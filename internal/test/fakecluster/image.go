@@ -43,8 +43,12 @@ func (a API) DefaultBootEntry(context.Context) (entry string, err error) {
 	m := a.m
 	m.cluster.Lock()
 	defer m.cluster.Unlock()
-	if !m.GRUB {
-		entry = "Talos-" + m.Talos + m.Next + ".efi"
+	switch {
+	case m.GRUB:
+	case m.Next != "":
+		entry = "Talos-" + m.Next + "~1.efi"
+	default:
+		entry = "Talos-" + m.Talos + ".efi"
 	}
 	return entry, a.reach("DefaultBootEntry")
 }

@@ -2390,6 +2390,19 @@ spec:
                     - message: must be a single line that gives the reason, such as
                         no changes before Monday
                       rule: self.matches('^[^[:cntrl:]]*$')
+                  rebootMode:
+                    description: |-
+                      RebootMode selects how the provider reboots machines. A reboot with kexec is faster, but does not prove that the firmware and the boot
+                      loader can start the machine. Talos uses kexec only if the machine supports it, and chooses the mode of a rollback or a reset itself.
+
+                        - Auto: at least the first machine that gets an installer reboots through its firmware. Other reboots use kexec. This is the default.
+                        - PowerCycle: every reboot passes through the firmware.
+                        - Kexec: every reboot uses kexec.
+                    enum:
+                    - Auto
+                    - PowerCycle
+                    - Kexec
+                    type: string
                   syncUserManifests:
                     description: |-
                       SyncUserManifests also applies the inline and extra manifests of the machine configuration after each upgrade. This overwrites
