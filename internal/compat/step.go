@@ -34,7 +34,8 @@ const oldestBeforeEtcd37 = "v1.13.1"
 // CheckEtcdStep returns an error if an upgrade to the desired Talos version would start with an etcd that is too old for it. It accepts
 // an upgrade that has already started, because the spec cannot return to the earlier minor version.
 func CheckEtcdStep(runs []string, desired string) error {
-	oldest := Oldest(runs)
+	// CheckTalosStep covers earlier minor versions.
+	oldest := Oldest(slices.DeleteFunc(slices.Clone(runs), func(v string) bool { return Minor(v) != "1.13" }))
 	hasStarted := slices.ContainsFunc(runs, func(v string) bool { return Etcd(v) == "3.7" })
 	if Etcd(desired) != "3.7" || hasStarted || !Newer(oldestBeforeEtcd37, oldest) {
 		return nil

@@ -62,6 +62,7 @@ func TestCheckEtcdStep(t *testing.T) {
 		{[]string{"v1.13.1"}, "v1.14.1", false},
 		{[]string{"v1.13.0"}, "v1.13.9", false},
 		{[]string{"v1.13.0", "v1.14.1"}, "v1.14.1", false},
+		{[]string{"v1.12.11", "v1.13.9"}, "v1.14.1", false},
 		{nil, "v1.14.1", false},
 	} {
 		if err := CheckEtcdStep(tc.runs, tc.desired); (err != nil) != tc.isRefused {
