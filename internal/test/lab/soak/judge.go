@@ -48,6 +48,8 @@ type member struct {
 	// machine is where it is, by its address.
 	machine string
 	learner bool
+	// hasNoName is true until the member has started.
+	hasNoName bool
 }
 
 // A Violation is a rule that was broken.
@@ -242,7 +244,7 @@ func (j *judge) keepsQuorum(c lab.RPC) {
 }
 
 // resetsStranger holds I2 against a reset. A member that is gone from a list never comes back under its ID, so one that another
-// voter listed before and lists after the call was listed when it came.
+// voter listed before and lists after the call was listed when it came. A learner that never started is exempt, as in the model.
 func (j *judge) resetsStranger(c lab.RPC, after look) {
 	if c.Method != probe.CallReset {
 		return
@@ -257,7 +259,7 @@ func (j *judge) resetsStranger(c lab.RPC, after look) {
 			continue
 		}
 		for _, m := range v.members {
-			if m.machine == c.Machine && before.listed(v.machine, m.id) {
+			if m.machine == c.Machine && before.listed(v.machine, m.id) && (!m.learner || !m.hasNoName) {
 				j.breakf(c.Time, "I2", "Reset was sent to %s, whose member %016x is still listed by %s", c.Machine, m.id, v.machine)
 				return
 			}

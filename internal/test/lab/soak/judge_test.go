@@ -2,6 +2,7 @@ package soak
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -200,6 +201,20 @@ func TestInvariantChecks(t *testing.T) {
 				j.see(three(2*s, ""))
 			},
 			want: []string{"I2"},
+		},
+		"ResetOfAnUnstartedLearner": {
+			reason: "The machine has added itself again, and its member has neither a vote nor data.",
+			play: func(j *judge) {
+				withLearner := func(l look) look {
+					for i := range l.views {
+						l.views[i].members = append(slices.Clone(l.views[i].members), member{id: 9, machine: "m1", learner: true, hasNoName: true})
+					}
+					return l
+				}
+				j.see(withLearner(three(0, "m1")))
+				j.hear([]lab.RPC{call(s, probe.CallReset, "m1", "")})
+				j.see(withLearner(three(2*s, "m1")))
+			},
 		},
 		"ResetAfterTheLeave": {
 			reason: "Nobody lists it.",

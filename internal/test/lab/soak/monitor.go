@@ -274,7 +274,7 @@ func (m *monitor) ask(ctx context.Context, machine string, c *clientv3.Client) v
 		return v
 	}
 	for _, is := range list.Members {
-		v.members = append(v.members, member{id: is.ID, machine: m.at(is.PeerURLs), learner: is.IsLearner})
+		v.members = append(v.members, member{id: is.ID, machine: m.at(is.PeerURLs), learner: is.IsLearner, hasNoName: is.Name == ""})
 	}
 	return v
 }
