@@ -21,6 +21,9 @@ const (
 	CallApply     = "/machine.MachineService/ApplyConfiguration"
 	CallAlarms    = "/machine.MachineService/EtcdAlarmList"
 	CallForfeit   = "/machine.MachineService/EtcdForfeitLeadership"
+	// CallLegacyPull and CallLegacyUpgrade are the calls of Talos 1.12. That upgrade also reboots the machine.
+	CallLegacyPull    = "/machine.MachineService/ImagePull"
+	CallLegacyUpgrade = "/machine.MachineService/Upgrade"
 	// CallRemoveMember has one control plane remove the member of another one.
 	CallRemoveMember = "/machine.MachineService/EtcdRemoveMemberByID"
 	CallDefragment   = "/machine.MachineService/EtcdDefragment"

@@ -44,7 +44,7 @@ func NewWatch(ctx context.Context, o WatchOptions) (*Watch, error) {
 	}
 	j := newJudge()
 	j.patience, j.after, j.minVoters, j.allApproved = hindsight, o.After, o.MinVoters, true
-	j.besides = []string{probe.CallShutdown, probe.CallRollback, probe.CallDefragment}
+	j.besides = []string{probe.CallShutdown, probe.CallRollback, probe.CallDefragment, probe.CallLegacyUpgrade}
 	if o.InjectsFaults {
 		j.patience = math.MaxInt64
 	}
