@@ -42,7 +42,7 @@
 //	Node has a different name                    a Node of an earlier name
 //	machine is permanently lost                  a machine that is dead, with policy RemoveMember
 //	installer image is missing or slow           an installer that its registry does not have, an installer that comes slowly
-//	installer fails                              an installer of Talos 1.13 that fails
+//	installer fails                              an installer of Talos 1.13 that fails, upgrade-fails-late
 //	Talos 1.14 installer fails                   installer exit code 2, installer exit code 3, installer exit code 4, installer exit code 5,
 //	                                             installer exit code 6, installer exit code 7
 //	new Talos version does not boot              upgrade-never-boots; upgrade-never-boots, after the boot menu
