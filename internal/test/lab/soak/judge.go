@@ -142,7 +142,7 @@ func (j *judge) hear(calls []lab.RPC) {
 			if strings.Contains(c.Detail, "dry-run") {
 				j.breakf(c.Time, "I8", "a dry run was sent to %s, which cancels a configuration in try mode", c.Machine)
 			}
-		case probe.CallPull, probe.CallLegacyPull, probe.CallInstall: // They disturb nobody before the reboot that follows.
+		case probe.CallPull, probe.CallLegacyPull, probe.CallInstall: // They disrupt no workload before the reboot.
 		case probe.CallLeave, probe.CallRemoveMember, probe.CallReset, probe.CallReboot, probe.CallForfeit:
 			j.pending = append(j.pending, c)
 		default:
