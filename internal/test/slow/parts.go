@@ -53,10 +53,11 @@ func Parts() []Part {
 		{Name: "talosctl", Packages: []string{"./internal/test/simulator"}, Tests: []string{"TestTalosctl"}, Paths: environment},
 		{Name: "sign", Packages: []string{"./hack/release"}, Tests: []string{"TestSign"}, Paths: append([]string{"Makefile"}, environment...)},
 		talos("install"), talos("live-change"), talos("network-cut"), talos("reboot"), talos("rotate-ca"), talos("restore"),
-		talos("kubernetes-upgrade"), talos("talos-upgrade"), talos("restore-survivor"), talos("removal"), talos("shared-hardware"),
-		talos("import"), talosEncryption(), talos("contract-changes"), talos("contract-etcd"),
-		talosControlPlanes("getting-started"), talosControlPlanes("rolling-reboot"), talosControlPlanes("firewall"),
-		withRecipes(talosControlPlanes("replace-holder")), withRecipes(talosControlPlanes("replace-failed")),
+		talos("kubernetes-upgrade"), long(talos("talos-upgrade")), long(talos("failed-installer")), talos("restore-survivor"),
+		talos("removal"), talos("shared-hardware"), talos("import"), long(withRecipes(talos("encryption"))),
+		talos("contract-changes"), talos("contract-etcd"),
+		long(talos("getting-started")), long(talos("rolling-reboot")), long(talos("firewall")),
+		withRecipes(long(talos("replace-holder"))), withRecipes(long(talos("replace-failed"))),
 	}
 }
 
@@ -108,16 +109,7 @@ func talos(scenario string) Part {
 	return p
 }
 
-// talosEncryption returns a part that needs 16 consecutive boots of one machine.
-func talosEncryption() Part {
-	p := withRecipes(talos("encryption"))
-	p.IsLong = true
-	return p
-}
-
-// talosControlPlanes returns a part that may have to install three control plane nodes.
-func talosControlPlanes(scenario string) Part {
-	p := talos(scenario)
+func long(p Part) Part {
 	p.IsLong = true
 	return p
 }

@@ -24,8 +24,8 @@ type scenario struct {
 }
 
 var scenarios = []scenario{
-	install, liveChange, networkCut, reboot, rotateCA, restore, kubernetesUpgrade, talosUpgrade, restoreSurvivor, removal,
-	encryption, sharedHardware, importCluster, contractChanges, contractEtcd,
+	install, liveChange, networkCut, reboot, rotateCA, restore, kubernetesUpgrade, talosUpgrade, failedInstaller,
+	restoreSurvivor, removal, encryption, sharedHardware, importCluster, contractChanges, contractEtcd,
 	gettingStarted, rollingReboot, replaceHolder, replaceFailed, firewall,
 }
 

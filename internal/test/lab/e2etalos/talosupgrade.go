@@ -11,7 +11,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// talosUpgrade verifies an upgrade to the next minor Talos version and a rollback.
+// talosUpgrade verifies an upgrade to the next minor Talos version, a power cut and a rollback.
 var talosUpgrade = scenario{name: "talos-upgrade", checks: func(s *suite) []probe.Check {
 	current, next := s.artifacts.Talos, s.artifacts.NextMinorTalos
 	return []probe.Check{
@@ -22,6 +22,10 @@ var talosUpgrade = scenario{name: "talos-upgrade", checks: func(s *suite) []prob
 				s.eventually(rolloutLimit, s.on(s.controlPlane(), runsTalos(next)), s.on(s.worker(), runsTalos(next))),
 				s.healthy(),
 			),
+		},
+		{
+			Name: "both machines boot Talos " + next + " after a power cut, while the provider is stopped",
+			Run:  steps(s.afterPowerCut(s.onAll(runsTalos(next))), s.healthy()),
 		},
 		{
 			Name: "both machines run Talos " + current + " after an etcd downgrade and a Rollback operation",

@@ -2,6 +2,7 @@ package guest
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -18,7 +19,8 @@ const manifestType = "application/vnd.oci.image.manifest.v1+json"
 // A registry is a read-only OCI registry. It mirrors every upstream registry, so it identifies a repository by its last element.
 type registry struct {
 	// tags maps "<name>:<tag>" to the digest of a manifest.
-	tags map[string]string
+	tags   map[string]string
+	tagsMu sync.Mutex
 	// documents maps digests to manifests and image configurations, and layers maps digests to files.
 	documents map[string][]byte
 	layers    map[string]string
@@ -51,6 +53,21 @@ func (n *Network) HoldImages() (release func()) {
 	return n.registry.hold.Unlock
 }
 
+// SwapImages exchanges the content of two images. A machine keeps an image that it has already pulled.
+func (n *Network) SwapImages(a, b string) {
+	r := n.registry
+	r.tagsMu.Lock()
+	defer r.tagsMu.Unlock()
+	r.tags[a], r.tags[b] = r.tags[b], r.tags[a]
+}
+
+// resolve returns the digest for a tag or a digest.
+func (r *registry) resolve(name, reference string) string {
+	r.tagsMu.Lock()
+	defer r.tagsMu.Unlock()
+	return cmp.Or(r.tags[name+":"+reference], reference)
+}
+
 // addDocument stores a JSON document and returns its digest.
 func (r *registry) addDocument(document map[string]any) string {
 	content, _ := json.Marshal(document) // The documents contain only strings, numbers, lists and maps.
@@ -65,10 +82,8 @@ func (r *registry) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		http.Error(w, "the registry is read-only", http.StatusMethodNotAllowed)
 		return
 	}
-	collection, reference := path.Dir(request.URL.Path), path.Base(request.URL.Path)
-	if digest, ok := r.tags[path.Base(path.Dir(collection))+":"+reference]; ok {
-		reference = digest
-	}
+	collection := path.Dir(request.URL.Path)
+	reference := r.resolve(path.Base(path.Dir(collection)), path.Base(request.URL.Path))
 	if layer, ok := r.layers[reference]; ok {
 		r.hold.RLock()
 		r.hold.RUnlock() //nolint:staticcheck // The lock is only a gate.

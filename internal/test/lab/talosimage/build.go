@@ -22,8 +22,10 @@ import (
 
 // Artifacts are the results of Build. All paths are absolute.
 type Artifacts struct {
-	// Talos is the pinned Talos version. Images also has its code as the installer of the next patch version.
+	// Talos is the pinned Talos version.
 	Talos string
+	// NextPatchTalos is the code of Talos with a higher version number. It has only installer images.
+	NextPatchTalos string
 	// NextMinorTalos is a real release of the next minor version. It has no boot files, and an installer image only with
 	// Options.NextMinor.
 	NextMinorTalos string
@@ -78,7 +80,7 @@ func Build(ctx context.Context, progress io.Writer, o Options) (*Artifacts, erro
 		}
 	}
 	a := &Artifacts{
-		Talos: b.current.version, NextMinorTalos: b.nextMinor.version,
+		Talos: b.current.version, NextPatchTalos: b.nextPatch.version, NextMinorTalos: b.nextMinor.version,
 		Debian: b.debian, Kubernetes: b.kubernetes, Etcd: b.programs[tools.Etcd.Name],
 		Cmdline: cmdline(o.Host), Kubectl: b.programs[tools.Kubectl.Name], Copies: filepath.Join(dir, "copies"),
 	}
@@ -105,6 +107,7 @@ func (b *builder) assemble(ctx context.Context, a *Artifacts) error {
 			return err
 		}
 	}
+	layers[FailingInstaller] = b.withFailingOverlay(layers["installer:"+a.NextPatchTalos])
 	a.Images = make(map[string]Image, len(layers))
 	for name, layer := range layers {
 		if a.Images[name], err = b.image(name, layer); err != nil {

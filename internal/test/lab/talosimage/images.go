@@ -23,6 +23,10 @@ const emptySchematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7
 // FileWriter is an image whose arguments are the path and the content of a file to write.
 const FileWriter = "registry.k8s.io/" + pauseImage
 
+// FailingInstaller is the key of an image in Artifacts.Images. It installs the next patch version, but its first run on each disk fails
+// after the change of the default boot entry.
+const FailingInstaller = "installer:failing"
+
 // systemdEFI is the directory of systemd-boot and of its stub for kernel images.
 const systemdEFI = "usr/lib/systemd/boot/efi/"
 
@@ -95,6 +99,14 @@ func (b *builder) installerLayer(kernel, initramfs, cmdline string, talos talosB
 	t.debianDir(b.debian, "usr/lib/grub/i386-pc")
 	b.addMkfs(t)
 	return t, nil
+}
+
+// withFailingOverlay returns a copy of an installer that runs the guest agent as its overlay installer.
+func (b *builder) withFailingOverlay(installer *tree) *tree {
+	t := installer.clone()
+	t.add("overlay/installers/default", entry{mode: 0o755, data: b.agent})
+	t.text("overlay/extra-options", "{}")
+	return t
 }
 
 func (b *builder) image(name string, t *tree) (Image, error) {

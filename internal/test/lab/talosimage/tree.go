@@ -38,6 +38,8 @@ type tree struct {
 
 func newTree() *tree { return &tree{entries: map[string]entry{}} }
 
+func (t *tree) clone() *tree { return &tree{entries: maps.Clone(t.entries), err: t.err} }
+
 // newUserland returns a tree with the merged /usr layout of Talos and the dynamic loader.
 func newUserland(debian Sysroot) *tree {
 	t := newTree()

@@ -1,8 +1,8 @@
 //go:build linux
 
 // Command agent is the only program of this project that runs inside a guest. Its file name selects its role: the kernel module
-// loader in the initramfs, the pause container, or the stand-in for a control plane program. With a path and a text as arguments, the
-// pause container writes that file and exits.
+// loader in the initramfs, the pause container, an overlay installer, or the stand-in for a control plane program. With a path and a
+// text as arguments, the pause container writes that file and exits.
 package main
 
 import (
@@ -23,6 +23,9 @@ func main() {
 func run(role string) error {
 	if role == "init" {
 		return boot()
+	}
+	if role == "default" {
+		return installOverlay(os.Args[1:])
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
