@@ -110,8 +110,13 @@ func TestMachineRecreatedAfterRemoval(t *testing.T) {
 	index := cache.NewIndexer(cache.MetaNamespaceKeyFunc, survey.NodeIndexers())
 	old := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "w-0"}}
 	old.Status.NodeInfo.SystemUUID = x.UUID
+	old.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: x.Address}}
 	b.must(index.Add(old))
 	b.survey.Cache().UseNodes(func(types.NamespacedName) cache.Indexer { return index })
+	for _, isApproved := range []bool{false, true} { // The first pass writes the status, and sends nothing.
+		b.change("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Approved = isApproved })
+		b.pass("w-1")
+	}
 	b.passUntil("w-1", func() bool { return count(b.sent(), "ApplyConfig(1)") > 0 })
 	if got := b.get("w-1").GetAnnotations()[v1alpha1.AnnotationJoined]; got != "" {
 		t.Errorf("a new machine is said to have been a member: %q", got)

@@ -82,7 +82,8 @@ func (e *external) setSurveyStatus(mg *v1alpha1.TalosMachine, f facts.Cluster) {
 	if len(m.SameMachine) > 0 && m.Joined == "" {
 		n = facts.Node{} // The Node belongs to the other machine, and would make this one look like a former member.
 	}
-	if n.Exists {
+	// Addresses imply membership. The cache may still have the Node from before the removal of a machine that is now new.
+	if n.Exists && (m.Joined != "" || live.Mode != facts.Maintenance) {
 		at.Addresses, at.NodeMachineID = n.Addresses, n.MachineID
 	}
 	// Prefer the name that the machine reports. If two machines share a name, the Node may belong to the other machine at any time. The
