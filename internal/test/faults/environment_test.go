@@ -65,7 +65,7 @@ type world struct {
 }
 
 // newWorld starts all of it. The provider runs in this process.
-func newWorld(t *testing.T) *world {
+func newWorld(t *testing.T, changes ...func(*simulator.Options)) *world {
 	t.Helper()
 	ctrl.SetLogger(logr.Discard())
 	ctx, cancel := context.WithCancel(context.Background())
@@ -79,6 +79,9 @@ func newWorld(t *testing.T) *world {
 	options := simulator.Options{
 		Dir: t.TempDir(), Subnet: subnet, Scale: scale, Kubernetes: true, Binaries: binaries,
 		SharedAPIServer: true, // a world for each fault, and none of them is about one API server
+	}
+	for _, change := range changes {
+		change(&options)
 	}
 	if os.Getenv("TALOSSIM_LOG") != "" {
 		options.Log = slog.New(slog.NewTextHandler(os.Stderr, nil))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 	"github.com/maesh/provider-ichor/internal/test/simulator"
 )
 
@@ -135,6 +136,19 @@ func kubernetesUpgrades(w *world) {
 	for _, name := range all {
 		w.reconfigured(name)
 	}
+	w.rolledOut()
+}
+
+// rolledOut waits until all machines, including the workers, run the current spec.
+func (w *world) rolledOut() {
+	w.t.Helper()
+	w.eventually("the rollout is complete", func(ctx context.Context) error {
+		c, err := w.cluster(ctx)
+		if err != nil {
+			return err
+		}
+		return probe.RolledOut(c, corev1.ConditionTrue, reasons.AllUpdated)
+	})
 }
 
 // runsAPIServer reports whether it was seen that a control plane works with an API server of this version.

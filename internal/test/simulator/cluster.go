@@ -29,6 +29,7 @@ const etcdClientPort = 2379
 type kubernetes interface {
 	SetAPIServers(servers []workload.APIServer)
 	Crashes(apiServer string) bool
+	IsSchedulerUnready(node string) bool
 	SetNode(n workload.Node)
 	RemoveNode(machine string)
 	Node(name string) (*corev1.Node, bool)

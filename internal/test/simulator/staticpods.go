@@ -36,7 +36,7 @@ type podContainer struct {
 	from     string // what it was started from
 	since    time.Time
 	waiting  string // why it will never run; empty if it will, or does
-	crashes  bool   // its real process ends whenever it is started
+	crashes  bool   // Its real process keeps exiting, or is not ready.
 }
 
 // staticPods are the manifests that Talos offers to the kubelet, and what the kubelet has made of them. The containers run on
@@ -76,7 +76,7 @@ func (p *staticPods) lookAfter(ctx context.Context, kubelet string) {
 		select {
 		case <-ask.C:
 		case <-tell.C:
-			if p.lookAtAPIServer() {
+			if p.probe() {
 				p.s.updateKubelet()
 			}
 			p.publish()
@@ -149,20 +149,23 @@ func (p *staticPods) apiServer() (c podContainer, runs bool) {
 	return c, there && c.waiting == "" && p.offered[k8s.APIServerID] != nil
 }
 
-// lookAtAPIServer notes whether the API server's process crashes, and reports whether that is news.
-func (p *staticPods) lookAtAPIServer() bool {
+// probe records which real processes fail, and reports whether that has changed.
+func (p *staticPods) probe() (changed bool) {
 	kube, _ := p.s.kubernetes()
-	crashes := kube != nil && kube.Crashes(p.s.m.spec.Name)
+	failures := map[string]bool{
+		k8s.APIServerID: kube != nil && kube.Crashes(p.s.m.spec.Name),
+		k8s.SchedulerID: kube != nil && kube.IsSchedulerUnready(p.s.hostname()),
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 
-	c, there := p.containers[k8s.APIServerID]
-	if !there || c.crashes == crashes {
-		return false
+	for name, fails := range failures {
+		if c, exists := p.containers[name]; exists && c.crashes != fails {
+			c.crashes, changed = fails, true
+			p.containers[name] = c
+		}
 	}
-	c.crashes = crashes
-	p.containers[k8s.APIServerID] = c
-	return true
+	return changed
 }
 
 // fault is why the container of a manifest cannot run.

@@ -34,6 +34,7 @@ func Parts() []Part {
 			Name: "faults", Prove: true, Packages: []string{"./internal/test/faults"}, Tests: []string{"TestAllFaults", "TestThreeMinors"},
 			Paths: environment,
 		},
+		{Name: "kubernetes-minor", Packages: []string{"./internal/test/faults"}, Tests: []string{"TestKubernetesMinor"}, Paths: environment},
 		race("controllers", "./internal/controller/talosmachine", "./internal/controller/taloscluster", "./internal/controller/talosoperation",
 			"./internal/controller/talosinventory", "./internal/ichorctl/...", "./cmd/provider"),
 		race("simulator", "./internal/test/simulator/..."),

@@ -24,8 +24,6 @@ const (
 	nextKubernetes = "v1.36.3"
 	// faultRollsBack makes an upgraded machine silently boot its previous Talos version.
 	faultRollsBack = "upgrade-rolls-back"
-	// apiServers is the name prefix of the kube-apiserver static pods.
-	apiServers = "kube-apiserver-"
 )
 
 const (
@@ -186,7 +184,7 @@ func (d *Demo) upgradeKubernetes(ctx context.Context) error {
 	var early error
 	_, err = d.rollOut(ctx, probe.CallApply, func(ctx context.Context) error { return d.setVersion(ctx, "kubernetes", nextKubernetes) },
 		func(ctx context.Context) error {
-			if early = checkSkew(ctx, kube); early != nil {
+			if early = probe.VersionSkew(ctx, kube, nextKubernetes); early != nil {
 				return nil //nolint:nilerr // Stop polling; the error is returned below.
 			}
 			return d.checkRollout(ctx, corev1.ConditionTrue, reasons.AllUpdated)
@@ -219,37 +217,6 @@ func checkKubeProxyVersion(ctx context.Context, kube kubernetes.Interface, nodes
 		int(s.UpdatedNumberScheduled) != nodes || int(s.NumberAvailable) != nodes {
 		return fmt.Errorf("of %d pods, %d are up to date and %d are available; the image is %s",
 			nodes, s.UpdatedNumberScheduled, s.NumberAvailable, image)
-	}
-	return nil
-}
-
-// checkSkew checks that no kubelet, controller manager or scheduler runs the next Kubernetes version before all API servers do. It
-// ignores API errors, because the caller polls.
-func checkSkew(ctx context.Context, kube kubernetes.Interface) error {
-	nodes, err := kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil //nolint:nilerr // See above.
-	}
-	pods, err := kube.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil //nolint:nilerr // See above.
-	}
-	var oldServers, newClients []string
-	for _, n := range nodes.Items {
-		if n.Status.NodeInfo.KubeletVersion == nextKubernetes {
-			newClients = append(newClients, "the kubelet of "+n.Name)
-		}
-	}
-	for _, p := range pods.Items {
-		switch isNew := strings.HasSuffix(p.Spec.Containers[0].Image, ":"+nextKubernetes); {
-		case !isNew && strings.HasPrefix(p.Name, apiServers):
-			oldServers = append(oldServers, p.Name)
-		case isNew && (strings.HasPrefix(p.Name, "kube-controller-manager") || strings.HasPrefix(p.Name, "kube-scheduler")):
-			newClients = append(newClients, p.Name)
-		}
-	}
-	if len(oldServers) > 0 && len(newClients) > 0 {
-		return fmt.Errorf("%s runs %s, but %s does not", newClients[0], nextKubernetes, oldServers[0])
 	}
 	return nil
 }

@@ -1,7 +1,11 @@
 package kubernetes
 
 import (
+	"context"
+	"crypto/tls"
 	"fmt"
+	"net/http"
+	"net/netip"
 	"path/filepath"
 	"strings"
 
@@ -76,6 +80,9 @@ type SchedulerOptions struct {
 
 	// Config is how it reaches the API server.
 	Config *rest.Config
+
+	// Probes is the address of /readyz. If it is set, the scheduler is one of several and takes part in a leader election.
+	Probes netip.AddrPort
 }
 
 // StartScheduler starts kube-scheduler. It returns at once.
@@ -92,6 +99,16 @@ func StartScheduler(o SchedulerOptions) (*Process, error) {
 		Name: "kube-scheduler",
 		Path: o.Binary,
 		Log:  filepath.Join(o.Dir, "kube-scheduler.log"),
-		Args: []string{"--kubeconfig=" + files["kubeconfig"], "--leader-elect=false", "--secure-port=0"},
+		Args: []string{
+			"--kubeconfig=" + files["kubeconfig"], fmt.Sprintf("--leader-elect=%t", o.Probes.IsValid()),
+			"--bind-address=127.0.0.1", fmt.Sprintf("--secure-port=%d", o.Probes.Port()),
+		},
 	})
+}
+
+// SchedulerReady returns nil if the scheduler at a loopback address is ready.
+func SchedulerReady(ctx context.Context, probes netip.AddrPort) error {
+	transport := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}} // The certificate is self-signed.
+	defer transport.CloseIdleConnections()
+	return getOK(ctx, &http.Client{Transport: transport}, "https://"+probes.String()+"/readyz")
 }

@@ -20,6 +20,9 @@ type Binaries struct {
 
 	// Etcd37 is a newer etcd, for clusters whose members are of both versions.
 	Etcd37 string
+
+	// Releases maps a Kubernetes version to the directory of its programs. It may be empty.
+	Releases map[string]string
 }
 
 // programs of a Kubernetes whose machines are simulated.

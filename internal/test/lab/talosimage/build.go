@@ -66,14 +66,20 @@ type builder struct {
 	agent []byte
 }
 
+// newBuilder returns a builder that has the lock of the cache.
+func newBuilder(ctx context.Context, progress io.Writer) (b *builder, unlock func(), err error) {
+	dir, unlock, err := tools.LockCache(ctx, "talos-lab", func() { fmt.Fprintln(progress, "waiting for another build of the Talos lab") })
+	return &builder{dir: dir, progress: progress}, unlock, err
+}
+
 // Build downloads and builds the artifacts that are not cached yet.
 func Build(ctx context.Context, progress io.Writer, o Options) (*Artifacts, error) {
-	dir, unlock, err := tools.LockCache(ctx, "talos-lab", func() { fmt.Fprintln(progress, "waiting for another build of the Talos lab") })
+	b, unlock, err := newBuilder(ctx, progress)
 	if err != nil {
 		return nil, err
 	}
 	defer unlock()
-	b := &builder{Options: o, dir: dir, progress: progress}
+	b.Options = o
 	for _, step := range []func(context.Context) error{b.fetchConda, b.fetchDebian, b.compile} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -82,7 +88,7 @@ func Build(ctx context.Context, progress io.Writer, o Options) (*Artifacts, erro
 	a := &Artifacts{
 		Talos: b.current.version, NextPatchTalos: b.nextPatch.version, NextMinorTalos: b.nextMinor.version,
 		Debian: b.debian, Kubernetes: b.kubernetes, Etcd: b.programs[tools.Etcd.Name],
-		Cmdline: cmdline(o.Host), Kubectl: b.programs[tools.Kubectl.Name], Copies: filepath.Join(dir, "copies"),
+		Cmdline: cmdline(o.Host), Kubectl: b.programs[tools.Kubectl.Name], Copies: filepath.Join(b.dir, "copies"),
 	}
 	return a, b.assemble(ctx, a)
 }

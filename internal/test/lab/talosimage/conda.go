@@ -3,6 +3,7 @@ package talosimage
 import (
 	"context"
 	"errors"
+	"io"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -16,10 +17,25 @@ const (
 
 const runcVersion = "1.4.1"
 
-// fetchConda downloads Kubernetes and runc. Their shared libraries come from Debian, so no dependencies are installed.
-func (b *builder) fetchConda(ctx context.Context) error {
-	b.kubernetes = map[string]string{}
-	for _, version := range []string{Kubernetes, NextKubernetes} {
+// KubernetesReleases returns the directory of the programs of each Kubernetes version, and downloads those that are not cached.
+func KubernetesReleases(ctx context.Context, progress io.Writer, versions ...string) (map[string]string, error) {
+	b, unlock, err := newBuilder(ctx, progress)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	return b.fetchReleases(ctx, versions...)
+}
+
+func (b *builder) fetchConda(ctx context.Context) (err error) {
+	b.kubernetes, err = b.fetchReleases(ctx, Kubernetes, NextKubernetes)
+	return err
+}
+
+// fetchReleases downloads Kubernetes and runc. Their shared libraries come from Debian, so no dependencies are installed.
+func (b *builder) fetchReleases(ctx context.Context, versions ...string) (map[string]string, error) {
+	dirs := map[string]string{}
+	for _, version := range versions {
 		number := strings.TrimPrefix(version, "v")
 		name := "kubernetes-" + version + "-runc-" + runcVersion
 		prefix, err := b.cached(name, "Kubernetes "+version+" and runc from conda-forge", func(prefix string) error {
@@ -31,9 +47,9 @@ func (b *builder) fetchConda(ctx context.Context) error {
 			return err
 		})
 		if err != nil {
-			return err
+			return nil, err
 		}
-		b.kubernetes[version] = filepath.Join(prefix, "bin")
+		dirs[version] = filepath.Join(prefix, "bin")
 	}
-	return nil
+	return dirs, nil
 }

@@ -24,7 +24,7 @@ type APIServer struct {
 	// Started is when: another time is another process.
 	Started time.Time
 
-	// Version of its image, such as v1.35.4; empty for that of the program. The same program serves all of them: see emulated.
+	// Version of its image, such as v1.35.4, or empty for the default. A version that is not in Binaries.Releases is emulated.
 	Version string
 
 	// Args are the flags of its static pod. Those that only make sense on the machine itself are left out.
@@ -226,8 +226,14 @@ func (c *Cluster) startAPIServer(ctx context.Context, spec APIServer, at, etcd n
 	if c.o.Still { // It taints each new Node until the node controller has looked at it, at twenty a second.
 		args = append(args, "--disable-admission-plugins=TaintNodesByCondition")
 	}
+	binary := c.o.Tools.APIServer
+	if dir, ok := c.o.Tools.Releases[spec.Version]; ok {
+		binary = filepath.Join(dir, "kube-apiserver")
+	} else {
+		args = append(args, emulated(spec.Version)...)
+	}
 	return labkube.StartAPIServer(ctx, labkube.APIServerOptions{
-		Binary:          c.o.Tools.APIServer,
+		Binary:          binary,
 		Dir:             filepath.Join(c.o.Dir, spec.Name),
 		Bind:            at,
 		PKI:             pki,
@@ -236,7 +242,7 @@ func (c *Cluster) startAPIServer(ctx context.Context, spec APIServer, at, etcd n
 		ServiceCIDRs:    c.o.ServiceSubnets,
 		Names:           append([]string{c.o.Endpoint.Addr().String()}, c.o.Names...),
 		ServiceAccounts: true,
-		Args:            slices.Concat(args, emulated(spec.Version), portable(spec.Args)),
+		Args:            slices.Concat(args, portable(spec.Args)),
 	})
 }
 

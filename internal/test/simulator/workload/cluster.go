@@ -79,13 +79,14 @@ type Cluster struct {
 	running sync.WaitGroup
 	wake    chan struct{} // has a token when an API server is up
 
-	mu        sync.Mutex
-	nodes     map[string]kubelet    // The running kubelets by machine key, because two machines can have the same name.
-	starts    int                   // of kubelets
-	servers   map[string]*apiServer // by name
-	frontends frontends
-	lost      context.CancelFunc // ends the session with the last API server; nil if there is none
-	session   *session           // nil while the API is down
+	mu         sync.Mutex
+	nodes      map[string]kubelet    // The running kubelets by machine key, because two machines can have the same name.
+	starts     int                   // of kubelets
+	servers    map[string]*apiServer // by name
+	schedulers map[string]*scheduler // by the name of the Node
+	frontends  frontends
+	lost       context.CancelFunc // ends the session with the last API server; nil if there is none
+	session    *session           // nil while the API is down
 }
 
 // New makes a cluster whose API is down. It starts nothing yet. The caller must Close it.
@@ -112,6 +113,7 @@ func New(o Options) (*Cluster, error) {
 	c := &Cluster{
 		o: o, clock: newClock(o.Scale, o.Still), log: o.Log, local: local,
 		nodes: map[string]kubelet{}, servers: map[string]*apiServer{}, frontends: frontends{}, wake: make(chan struct{}, 1),
+		schedulers: map[string]*scheduler{},
 	}
 	if err := c.makeClients(); err != nil {
 		local.Release()
@@ -169,6 +171,7 @@ func (c *Cluster) SetNode(n Node) {
 	}
 	k.node, k.version, k.told = n, k.version+1, false
 	c.nodes[n.key()] = k
+	c.setScheduler(n.Name, n.StaticPods)
 	if c.session != nil {
 		c.session.poke(n.Name)
 	}
@@ -179,6 +182,7 @@ func (c *Cluster) SetNode(n Node) {
 func (c *Cluster) RemoveNode(machine string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.setScheduler(c.nodes[machine].node.Name, nil)
 	delete(c.nodes, machine)
 }
 

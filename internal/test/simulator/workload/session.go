@@ -106,13 +106,14 @@ func (c *Cluster) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, manager.Kill()) }()
-	scheduler, err := labkube.StartScheduler(labkube.SchedulerOptions{
-		Binary: c.o.Tools.Scheduler, Dir: c.o.Dir, Config: c.config,
-	})
-	if err != nil {
-		return err
+	scheduler := manager // With real releases, each control plane runs its own scheduler.
+	if len(c.o.Tools.Releases) == 0 {
+		scheduler, err = labkube.StartScheduler(labkube.SchedulerOptions{Binary: c.o.Tools.Scheduler, Dir: c.o.Dir, Config: c.config})
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, scheduler.Kill()) }()
 	}
-	defer func() { err = errors.Join(err, scheduler.Kill()) }()
 
 	var kubelets sync.WaitGroup
 	defer kubelets.Wait()
