@@ -93,6 +93,9 @@ type ImageObservation struct {
 	// CustomExtension names one system extension of an image that no Image Factory has built.
 	// +optional
 	CustomExtension string `json:"customExtension,omitempty"`
+	// Patched is true if a configuration patch sets the installer image.
+	// +optional
+	Patched bool `json:"patched,omitempty"`
 	// Deferral is set if an earlier provider version has managed the machine. It holds the desired Talos version and the retry annotation of
 	// the cluster at that time. Until one of them changes, installer settings that the earlier version ignored start no upgrade.
 	// +optional

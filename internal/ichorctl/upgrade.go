@@ -4,9 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -71,7 +76,10 @@ func (c *Call) planUpgrade(ctx context.Context, name string, to v1alpha1.Cluster
 	}
 	op := &v1alpha1.TalosOperation{}
 	op.Spec.Kind, op.Spec.ClusterRef.Name = v1alpha1.OperationReboot, name
-	for m := range d.Machines {
+	for _, m := range slices.Sorted(maps.Keys(d.Machines)) {
+		if stop := spec.CheckImage(after, d.Machines[m]); stop != nil && followsUpgrade(d.Machines[m]) {
+			return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanBlocked, Reason: reasons.ConfigRejected, Message: stop.Error()}}, nil
+		}
 		op.Spec.Targets.Machines = append(op.Spec.Targets.Machines, m)
 	}
 	p, err := c.evaluateOperation(ctx, op)
@@ -83,6 +91,11 @@ func (c *Call) planUpgrade(ctx context.Context, name string, to v1alpha1.Cluster
 		p.WayOut = "You can change the version now. The upgrade then starts automatically in that window"
 	}
 	return p, err
+}
+
+// followsUpgrade reports whether a machine takes part in an upgrade that starts now.
+func followsUpgrade(m *v1alpha1.TalosMachine) bool {
+	return m.GetCondition(xpv2.TypeReady).Status == corev1.ConditionTrue && !meta.IsPaused(m) && !meta.WasDeleted(m)
 }
 
 func upgradeSteps(isTalos, syncsUserManifests bool) []string {

@@ -2,12 +2,14 @@ package spec
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"k8s.io/utils/ptr"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/imagefactory"
 )
@@ -32,15 +34,15 @@ func merge(ofCluster, ofMachine *v1alpha1.Installer) (i installer.Spec) {
 	return i
 }
 
-// EarlierInstaller returns the part of the installer that earlier releases compared with a running machine. They did not recognize a
-// factory image without a platform, and their topologies dropped empty lists.
+// EarlierInstaller returns the part of the installer that earlier releases compared with a running machine. They did not recognize some
+// factory images, and their topologies dropped empty lists.
 func EarlierInstaller(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) installer.Spec {
 	ofCluster, ofMachine := c.Spec.ForProvider.Installer, ownInstaller(m)
 	if m != nil && m.GetLabels()[topology.LabelTopology] != "" {
 		ofCluster, ofMachine = withoutEmptyLists(ofCluster), withoutEmptyLists(ofMachine)
 	}
 	i := merge(ofCluster, ofMachine)
-	if installer.OmitsPlatform(i.Image) {
+	if installer.WasUnrecognized(i.Image) {
 		return installer.Spec{}
 	}
 	return i
@@ -57,6 +59,29 @@ func withoutEmptyLists(i *v1alpha1.Installer) *v1alpha1.Installer {
 		return nil
 	}
 	return &rest
+}
+
+// ObservedImage returns the running image from the status of an installed machine. It reports false if the status has none.
+func ObservedImage(m *v1alpha1.TalosMachine) (installer.Running, bool) {
+	at := m.Status.AtProvider
+	r := installer.Running{Schematic: at.Schematic, IsInstalled: true}
+	if o := at.Image; o != nil {
+		r.Platform, r.SecureBoot, r.Factory, r.Overlay, r.Extension = o.Platform, o.SecureBoot, o.Factory, o.Overlay, o.CustomExtension
+	}
+	return r, at.Image != nil
+}
+
+// CheckImage predicts from the status of a machine why its upgrade to the desired Talos version would stop. The status lacks the
+// configuration, so the machine can still stop if the result is nil.
+func CheckImage(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) error {
+	running, isObserved := ObservedImage(m)
+	if at := m.Status.AtProvider; !isObserved || at.Image.Patched || !compat.Newer(c.DesiredVersions().Talos, at.TalosVersion) {
+		return nil
+	}
+	if _, stop := installer.Select(Installer(c, m, running.Factory), running); stop != nil { // The provider config may name that factory.
+		return fmt.Errorf("%s cannot be upgraded, because %w", m.GetName(), stop)
+	}
+	return nil
 }
 
 // Deferral returns the value of status.atProvider.image.deferral that defers upgrades in a cluster.

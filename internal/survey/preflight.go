@@ -22,25 +22,30 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// preflight runs the reads for the upgrade checks of the target. It returns why the upgrade cannot start, or an empty string.
-func (o *objects) preflight(ctx context.Context, a Access, f facts.Cluster, nodes []*corev1.Node, target facts.MachineID) string {
+// preflight runs the reads for the upgrade checks of the target. It returns Blocked and TalosBlocked of the rollout policy.
+func (o *objects) preflight(ctx context.Context, a Access, f facts.Cluster, nodes []*corev1.Node, target facts.MachineID) (string, string) {
 	i := slices.IndexFunc(f.Machines, func(m facts.Machine) bool { return m.ID == target })
 	if i < 0 {
-		return ""
+		return "", ""
 	}
 	changesSchematic := spec.Installer(o.cluster, o.declared[i], "").ChangesSchematic(o.declared[i].Status.AtProvider.Schematic)
 	p, required := upgrade.PreflightFor(f, f.Machines[i], upgrade.Versions(o.cluster.DesiredVersions()), changesSchematic,
 		o.cluster.Status.AtProvider.Versions.Kubernetes)
 	if !required {
-		return ""
+		return "", ""
 	}
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
 	found := upgrade.Findings{OtherManager: known(otherManager(ctx, a, nodes, f.Machines[i].Address))}
+	for k := range f.Machines {
+		if found.ImageErr == nil && slices.Contains(p.Followers, f.Machines[k].ID) {
+			found.ImageErr = spec.CheckImage(o.cluster, o.declared[k])
+		}
+	}
 	if p.NeedsFeatures(found) {
 		found.RemovedFeatures = known(removedFeatures(ctx, a, p.Machines, p.From, p.To))
 	}
-	return p.Blocked(found)
+	return p.Blocked(found), p.TalosBlocked(found)
 }
 
 // removedFeatures queries the machines and the Kubernetes API. It returns one sentence for each feature in use that the new version lacks.

@@ -180,7 +180,7 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	o.matchNodes(ctx, nodes, target)
 	o.matchControlPlane(ctx, access, nodes, target)
 	f := o.facts(facts.Survey)
-	f.Rollout.Blocked = o.preflight(ctx, access, f, nodes.all(), target)
+	f.Rollout.Blocked, f.Rollout.TalosBlocked = o.preflight(ctx, access, f, nodes.all(), target)
 	f.Etcd = etcd
 	return f, nil
 }

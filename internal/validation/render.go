@@ -145,7 +145,7 @@ func (v *renderResult) checkInstallImage(in machineconfig.Input, config []byte, 
 	switch {
 	case patched.Image == "":
 	case desired.SchematicID() == "" || patched.SchematicID() == desired.SchematicID() ||
-		installer.OmitsPlatform(desired.Image): // Earlier releases accepted any patch with such an image.
+		installer.WasUnrecognized(desired.Image): // Earlier releases accepted any patch with such an image.
 		v.notes = append(v.notes, installer.PatchNotice)
 	default:
 		i := slices.IndexFunc(in.Patches, func(p machineconfig.Patch) bool { return bytes.Contains(p.Data, []byte(patched.Image)) })

@@ -970,6 +970,10 @@ spec:
                         description: Overlay is the name of the overlay for a single-board
                           computer.
                         type: string
+                      patched:
+                        description: Patched is true if a configuration patch sets
+                          the installer image.
+                        type: boolean
                       platform:
                         description: Platform is the Talos platform, such as metal.
                         type: string

@@ -89,7 +89,7 @@ func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine) (
 	}
 	subject := e.subject(mg)
 	for _, m := range f.APIServers() {
-		if m.ID != idOf(mg) && !m.Deleting {
+		if m.ID != idOf(mg) && !m.Deleting && (m.Joined != "" || f.Bootstrapped == "") { // A new machine may report its boot medium.
 			subject.Members = append(subject.Members, m.LastVersion)
 		}
 	}

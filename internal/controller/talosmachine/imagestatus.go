@@ -29,7 +29,7 @@ func (e *external) setImageStatus(mg *v1alpha1.TalosMachine, o survey.Observatio
 	short := func(text string) string { return fmt.Sprintf("%.128s", text) } // The machine may be unauthenticated.
 	*at.Image = v1alpha1.ImageObservation{
 		Platform: short(image.Platform), SecureBoot: image.SecureBoot, Factory: image.Factory,
-		Overlay: short(imagefactory.OverlayIn(image.Definition)), Deferral: at.Image.Deferral,
+		Overlay: short(imagefactory.OverlayIn(image.Definition)), Patched: at.Image.Patched, Deferral: at.Image.Deferral,
 	}
 	if image.Schematic == "" {
 		at.Image.CustomExtension = short(image.Extension)

@@ -107,6 +107,8 @@ type RolloutPolicy struct {
 	UnmetCheck string
 	// Blocked explains why the surveyed machine cannot move to the desired versions, or is empty.
 	Blocked string
+	// TalosBlocked is like Blocked, but applies only to a Talos upgrade. That upgrade may be deferred, while other changes continue.
+	TalosBlocked string
 	// MaxConcurrent is the number of workers that may be updated at the same time.
 	MaxConcurrent int
 	// AcceptDowntime allows a reboot or a Kubernetes minor version upgrade of the only control plane.
@@ -221,7 +223,7 @@ type Machine struct {
 		Outgrown    bool
 	}
 
-	// LastVersion is the last observed Talos version, or empty. It is only displayed and never affects a decision.
+	// LastVersion is the last observed Talos version, or empty. Before the installation, it is that of the boot medium.
 	LastVersion string
 
 	// ClaimedUUID is the pinned SMBIOS UUID, or else the UUID in the status. It is not proof of identity.

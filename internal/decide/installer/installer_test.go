@@ -126,8 +126,9 @@ func TestChangesSchematic(t *testing.T) {
 			t.Errorf("%+v changes the schematic %q: %t", tc.spec, tc.running, got)
 		}
 	}
-	if !OmitsPlatform(official("installer-secureboot", a)) || OmitsPlatform(official("metal-installer", a)) {
-		t.Error("only the short names omit the platform")
+	if !WasUnrecognized(official("installer-secureboot", a)) || !WasUnrecognized(official("digital-ocean-installer", a)) ||
+		WasUnrecognized(official("metal-installer", a)) {
+		t.Error("earlier releases recognized only a platform of one word")
 	}
 }
 

@@ -25,9 +25,9 @@ type reference struct {
 	hasDigest       bool
 	// factory and schematic are set for the image of a factory.
 	factory, schematic string
-	// name is the result of nameFor, or empty if the platform is unknown. omitsPlatform is true if a factory infers the platform.
-	name          string
-	omitsPlatform bool
+	// name is the result of nameFor, or empty if the platform is unknown. wasUnrecognized is the result of WasUnrecognized.
+	name            string
+	wasUnrecognized bool
 }
 
 // nameFor returns the name that a factory uses for the installer of a platform.
@@ -54,7 +54,8 @@ func parse(image string) reference {
 	kind, secureBoot := strings.CutSuffix(name, "-secureboot")
 	platform, isInstaller := strings.CutSuffix("-"+kind, "-installer")
 	if isInstaller && factory != "" && len(id) == len(plainSchematic) && strings.Trim(id, "0123456789abcdef") == "" {
-		r.factory, r.schematic, r.name, r.omitsPlatform = factory, id, nameFor(strings.TrimPrefix(platform, "-"), secureBoot), platform == ""
+		r.factory, r.schematic, r.name = factory, id, nameFor(strings.TrimPrefix(platform, "-"), secureBoot)
+		r.wasUnrecognized = strings.Count(platform, "-") != 1
 	}
 	return r
 }
@@ -70,5 +71,5 @@ func (r reference) isStock() bool { return r.repository == stockRepository }
 // isCustom reports whether the image is neither the stock installer nor from a factory.
 func (r reference) isCustom() bool { return r.repository != "" && r.name == "" }
 
-// OmitsPlatform reports whether an image has one of the factory names installer and installer-secureboot.
-func OmitsPlatform(image string) bool { return parse(image).omitsPlatform }
+// WasUnrecognized reports whether earlier releases did not recognize a factory image, because its name has no platform or one with a hyphen.
+func WasUnrecognized(image string) bool { return parse(image).wasUnrecognized }

@@ -115,12 +115,16 @@ func (r *candidate) awaitChecks() step.Decision {
 // awaitPreflight waits until the upgrade preflight checks pass. Without them, a problem would show only when an upgraded machine fails to
 // start.
 func (r *candidate) awaitPreflight() step.Decision {
-	if r.Cluster.Rollout.Blocked == "" || r.change.PrecedesUpgrade {
+	why := r.Cluster.Rollout.Blocked
+	if r.change.Talos != "" {
+		why = cmp.Or(why, r.Cluster.Rollout.TalosBlocked)
+	}
+	if why == "" || r.change.PrecedesUpgrade {
 		return nil
 	}
 	return r.Wait(reasons.CheckUnmet, "The upgrade of TalosCluster %s is blocked by a preflight check: %s. Resumes automatically "+
 		"when the check passes",
-		r.Cluster.Name, r.Cluster.Rollout.Blocked)
+		r.Cluster.Name, why)
 }
 
 // awaitWorkers blocks a control plane until every worker has the desired configuration, if workers are updated first. Unlike awaitOrder,
@@ -152,8 +156,7 @@ func (r *candidate) awaitOrder() step.Decision {
 	ahead := 0
 	for i := range r.Cluster.Machines {
 		o := &r.Cluster.Machines[i]
-		held := len(o.Holds) > 0 && !o.Config.Unverified // A hold can last indefinitely.
-		if (o.Role == facts.Worker && r.proven) || !r.needsChange(o) || held || !r.participates(o) || !r.isAvailable(o) ||
+		if (o.Role == facts.Worker && r.proven) || !r.needsChange(o) || r.mayOvertake(o) || !r.participates(o) || !r.isAvailable(o) ||
 			r.compare(o, &r.Machine) > 0 {
 			continue
 		}
@@ -168,6 +171,12 @@ func (r *candidate) awaitOrder() step.Decision {
 	return step.Wait{Reason: reasons.WaitingForTurn, Next: ahead <= maxAheadToPoll, Message: first.Name + " is updated first. Resumes " +
 		"automatically when that machine is healthy with the desired configuration. The ConfigApplied condition of its TalosMachine " +
 		"shows its progress"}
+}
+
+// mayOvertake reports whether another machine may wait indefinitely before it starts its change: for a hold, or for a rollout check that
+// may need the Node of this machine.
+func (r *candidate) mayOvertake(o *facts.Machine) bool {
+	return !o.Config.Unverified && (len(o.Holds) > 0 || (r.Cluster.Rollout.UnmetCheck != "" && r.isUnused()))
 }
 
 // participates reports whether another machine takes part in the rollout. A machine that is being removed, paused or observe-only does

@@ -59,3 +59,16 @@ func told(names, answers []string) string {
 	}
 	return text
 }
+
+func TestTalosPreflightBlocksOnlyUpgrades(t *testing.T) {
+	f, err := fixture.Parse("prod declared=1\ncp-1 voter pending")
+	if err != nil {
+		t.Fatal(err)
+	}
+	f.Rollout.TalosBlocked = "w-1 cannot be upgraded"
+	for _, change := range []Change{{ID: "patch"}, {ID: "installer", Talos: "v1.14.1"}} {
+		if d := CheckOrder(step.NewTarget(f, f.Machines[0]), change); (d != nil) != (change.Talos != "") {
+			t.Errorf("the decision for the change %s is %v", change.ID, d)
+		}
+	}
+}

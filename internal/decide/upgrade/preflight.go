@@ -16,6 +16,8 @@ type Preflight struct {
 	// Machines lists the machines that must be able to run the new Kubernetes version. It is set only for a control plane, because control
 	// planes are upgraded first.
 	Machines []facts.Machine
+	// Followers lists the other machines that must be able to install the new Talos version. It is set only for the first control plane.
+	Followers []facts.MachineID
 	// isOnly is true for the only control plane, if the user accepts its downtime.
 	isOnly bool
 	// etcdErr is set if the etcd members are too old for the desired Talos version.
@@ -26,6 +28,8 @@ type Preflight struct {
 type Findings struct {
 	// OtherManager describes another tool that upgrades the machines, or is empty.
 	OtherManager facts.Known[string]
+	// ImageErr describes one of Preflight.Followers whose installer must not run, or is nil.
+	ImageErr error
 	// RemovedFeatures describes the flags, feature gates and APIs in use that the new Kubernetes version lacks.
 	RemovedFeatures facts.Known[[]string]
 }
@@ -46,10 +50,22 @@ func PreflightFor(f facts.Cluster, m facts.Machine, desired Versions, changesSch
 	if talos {
 		p.etcdErr = compat.CheckEtcdStep(members, desired.Talos)
 	}
+	if m.IsApprovedControlPlane() && compat.Newer(desired.Talos, m.LastVersion) && !slices.Contains(members, desired.Talos) {
+		p.Followers = followers(f, m)
+	}
 	if kubernetes && m.IsApprovedControlPlane() {
 		p.Machines = slices.DeleteFunc(slices.Clone(f.Machines), func(m facts.Machine) bool { return !participates(m) })
 	}
 	return p, true
+}
+
+func followers(f facts.Cluster, first facts.Machine) (ids []facts.MachineID) {
+	for _, m := range f.Machines {
+		if m.ID != first.ID && participates(m) && !m.Config.Frozen {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
 }
 
 // kubernetesVersion assumes the oldest version in the cluster if the Node is unknown, so that the checks are not skipped.
@@ -87,6 +103,14 @@ func (p Preflight) Blocked(found Findings) string {
 	return found.RemovedFeatures.Why()
 }
 
+// TalosBlocked returns why the machine must not install the desired Talos version, or is empty.
+func (p Preflight) TalosBlocked(found Findings) string {
+	if err := cmp.Or(p.etcdErr, found.ImageErr); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
 // changesMinor reports whether the upgrade can remove features. Kubernetes removes none within a minor version.
 func (p Preflight) changesMinor() bool { return len(p.Machines) > 0 && !SameMinor(p.From, p.To) }
 
@@ -94,9 +118,6 @@ func (p Preflight) blockedEarlier(found Findings) string {
 	// With one control plane, a second tool cannot reboot another one. The upgrade may also be the repair of its Kubernetes API.
 	if other, known := found.OtherManager.Get(); other != "" || (!known && !p.isOnly) {
 		return cmp.Or(other, found.OtherManager.Why())
-	}
-	if p.etcdErr != nil {
-		return p.etcdErr.Error()
 	}
 	if why := p.missingImages(); why != "" || !p.changesMinor() {
 		return why

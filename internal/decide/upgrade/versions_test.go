@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -99,7 +100,8 @@ func TestPreflight(t *testing.T) {
 		"Passes":        {func(*input) {}, "", true},
 		"NoUpgrade":     {func(in *input) { unknownManager(in); in.desired.Kubernetes = oldKube }, "", false},
 		"TalosOnly":     {func(in *input) { unknownManager(in); in.desired = Versions{newer, oldKube} }, "cannot tell", false},
-		"OldEtcd":       {func(in *input) { in.desired.Talos, in.facts.Machines[0].LastVersion = newer, "v1.13.0" }, "too old", false},
+		"OldEtcd":       {func(in *input) { in.desired.Talos, in.facts.Machines[0].LastVersion = newer, "v1.13.0" }, "too old", true},
+		"Image":         {func(in *input) { in.found.ImageErr = errors.New("an overlay") }, "an overlay", true},
 		"OtherManager":  {func(in *input) { in.found.OtherManager = facts.Of("Omni") }, "Omni", false},
 		"DowntimeIsOK":  {func(in *input) { unknownManager(in); in.facts.Rollout.AcceptDowntime = true }, "", true},
 		"MissingImages": {func(in *input) { in.facts.Machines[1].Config.Images = "" }, "w-1 has not pulled", false},
@@ -112,14 +114,31 @@ func TestPreflight(t *testing.T) {
 		"RemovedFeature":  {func(in *input) { in.found.RemovedFeatures = facts.Of([]string{"a flag"}) }, "a flag", true},
 		"UnknownFeatures": {func(in *input) { in.found.RemovedFeatures = facts.Unknown[[]string]("timeout") }, "timeout", true},
 	} {
-		in := input{withAPIServers(t, oldKube), 0, Versions{current, newKube}, Findings{facts.Of(""), facts.Of[[]string](nil)}}
+		in := input{withAPIServers(t, oldKube), 0, Versions{current, newKube}, Findings{facts.Of(""), nil, facts.Of[[]string](nil)}}
 		tc.change(&in)
 		got, needsFeatures := "", false
 		if p, required := PreflightFor(in.facts, in.facts.Machines[in.target], in.desired, false, []string{oldKube}); required {
-			got, needsFeatures = p.Blocked(in.found), p.NeedsFeatures(in.found)
+			got, needsFeatures = p.Blocked(in.found)+p.TalosBlocked(in.found), p.NeedsFeatures(in.found)
 		}
 		if !strings.Contains(got, tc.want) || (got == "") != (tc.want == "") || needsFeatures != tc.needsFeatures {
 			t.Errorf("%s: blocked by %q, want %q; needs the features: %t", name, got, tc.want, needsFeatures)
+		}
+	}
+}
+
+func TestFollowers(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(all []facts.Machine)
+		want   []facts.MachineID
+	}{
+		"FirstControlPlane": {func([]facts.Machine) {}, []facts.MachineID{"id-cp-2", "id-w-1"}},
+		"PausedWorker":      {func(all []facts.Machine) { all[2].Config.Frozen = true }, []facts.MachineID{"id-cp-2"}},
+		"RolloutHasStarted": {func(all []facts.Machine) { all[1].LastVersion = newer }, nil},
+	} {
+		f := withAPIServers(t, oldKube, oldKube)
+		tc.change(f.Machines)
+		if p, _ := PreflightFor(f, f.Machines[0], Versions{newer, oldKube}, false, nil); !slices.Equal(p.Followers, tc.want) {
+			t.Errorf("%s: got %q, want %q", name, p.Followers, tc.want)
 		}
 	}
 }

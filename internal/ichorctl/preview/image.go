@@ -106,12 +106,11 @@ func (s source) selectImage(config []byte, running installer.Running) (image str
 
 // runningImage returns the image that the machine has reported. Without a status, it assumes that the spec is rolled out.
 func (s source) runningImage(config []byte) installer.Running {
-	at, specified := s.machine.Status.AtProvider, spec.Installer(s.cluster, s.machine, "")
-	r := installer.Running{Schematic: at.Schematic, IsInstalled: true, Configured: machineconfig.InstallImage(config)}
-	if o := at.Image; o != nil {
-		r.Platform, r.SecureBoot, r.Factory, r.Overlay, r.Extension = o.Platform, o.SecureBoot, o.Factory, o.Overlay, o.CustomExtension
+	r, isObserved := spec.ObservedImage(s.machine)
+	if r.Configured = machineconfig.InstallImage(config); isObserved {
 		return r
 	}
+	specified := spec.Installer(s.cluster, s.machine, "")
 	if r.Schematic = cmp.Or(specified.SchematicID(), r.Schematic); specified.Contents != nil {
 		r.Contents = *specified.Contents
 	}

@@ -39,9 +39,10 @@ type Detector struct {
 
 // A match is the result of a comparison that found no difference.
 type match struct {
-	input  machineconfig.Digest
-	image  talos.Image
-	notice string
+	input     machineconfig.Digest
+	image     talos.Image
+	notice    string
+	isPatched facts.Known[bool]
 }
 
 // A Machine is the part of the Talos API that Detect reads in addition to the Subject's observation.
@@ -84,6 +85,8 @@ type Result struct {
 	VersionNotice, KubeletNotice string
 	// ImageNotice describes an installer setting that does not have its intended effect, or is empty.
 	ImageNotice string
+	// PatchesImage reports whether a patch sets the installer image.
+	PatchesImage facts.Known[bool]
 	// Images are the Kubernetes images that the machine must pull now, or nil.
 	Images *Images
 }
@@ -227,7 +230,7 @@ func (c *comparison) compareActive(ctx context.Context) error {
 	image, _ := c.Image.Get()
 	stored, _ := c.matched.Load(c.Machine.GetUID())
 	last, _ := stored.(match)
-	c.result.ImageNotice = last.notice
+	c.result.ImageNotice, c.result.PatchesImage = last.notice, last.isPatched
 	// A match ignores the installer image, but an upgrade needs the desired one.
 	if last.input != digest || last.image != image || c.talos.IsDue() || c.result.Config.Last.IsOpenUpgrade() {
 		if desired, c.result.ImageNotice, err = c.renderWithImage(in); err != nil {
@@ -239,7 +242,7 @@ func (c *comparison) compareActive(ctx context.Context) error {
 		return fmt.Errorf("cannot compare the running configuration: %w", err)
 	}
 	if active.Equal {
-		c.matched.Store(c.Machine.GetUID(), match{input: digest, image: image, notice: c.result.ImageNotice})
+		c.matched.Store(c.Machine.GetUID(), match{input: digest, image: image, notice: c.result.ImageNotice, isPatched: c.result.PatchesImage})
 	}
 	c.result.Desired, c.result.Diff = desired, facts.Of(active.Explained())
 	const maxDeferred = 3

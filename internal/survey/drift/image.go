@@ -77,6 +77,7 @@ func (c *comparison) renderWithImage(in machineconfig.Input) (config []byte, not
 	}
 	have, want := cmdlineOf(c.actual.Active, running), cmdlineOf(config, running)
 	desired.Patched, desired.IgnoresKernelArgs = in.PatchedImage(config), want.IgnoresImage
+	c.result.PatchesImage = facts.Of(desired.Patched != "")
 	if c.talos.Image, c.talos.ImageErr = installer.Select(desired, running); c.talos.ImageErr != nil && desired.Patched == "" {
 		in.InstallImage = cmp.Or(running.Configured, in.InstallImage) // The configuration may be the only record of a custom image.
 		if config, err = c.render(in); err != nil {

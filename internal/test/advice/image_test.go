@@ -66,6 +66,12 @@ func awaitPatch(part string) func(*world, string) {
 	}
 }
 
+// awaitImage waits until the status of the worker shows its self-built image.
+func awaitImage(w *world, _ string) {
+	w.restart()
+	w.await("w-1 reports its image", func(w *world) bool { return w.machine("w-1").Status.AtProvider.Image.CustomExtension != "" })
+}
+
 // installedFrom reports whether the worker has completed an upgrade with an installer whose name contains part.
 func installedFrom(part string) func(*world) bool {
 	return func(w *world) bool {
@@ -89,6 +95,14 @@ var imageStories = []story{
 				words: "Or set installer.extensions, which may be empty, to switch to an official image",
 				do:    setInstaller(&v1alpha1.Installer{Extensions: &[]string{}}), ends: installedFrom(factoryHost),
 			},
+		},
+	},
+	{
+		name: "WorkerCannotFollow", begin: booted("", talos.Image{Extension: "driver"}, awaitImage, upgradeTalos), told: configOf("cp-1"),
+		ends: installedFrom(nextTalos),
+		ways: []follow{
+			{words: "Set installer.image to your installer", do: setInstaller(&v1alpha1.Installer{Image: customInstaller})},
+			{words: "Or set installer.extensions", do: setInstaller(&v1alpha1.Installer{Extensions: &[]string{}})},
 		},
 	},
 	{

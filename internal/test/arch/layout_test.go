@@ -144,7 +144,7 @@ var layout = map[string]layer{
 	"internal/compat":   {never: both(noKubernetes, both(noTalosAPI, noGRPC))},
 	"internal/spec": {
 		imports: []string{
-			"apis/topology/v1alpha1", "internal/decide/installer",
+			"apis/topology/v1alpha1", "internal/compat", "internal/decide/installer",
 			"apis/v1alpha1", "internal/decide/step", "internal/imagefactory", "internal/schedule", "internal/talos/address",
 			"internal/talos/machineconfig",
 		},
