@@ -40,6 +40,10 @@ const (
 	// Use any value, such as a date. Each new value triggers one retry; applying the same value again has no effect.
 	AnnotationRetry = Group + "/retry"
 
+	// AnnotationAllowNetworkChange on a TalosCluster lets you change the cluster networks, the DNS domain or KubePrism of running machines
+	// when you set it to "true". The provider does not update the Nodes, Services and add-ons that use the previous values.
+	AnnotationAllowNetworkChange = Group + "/allow-network-change"
+
 	// AnnotationJoined on a TalosMachine records that the machine was observed running as a cluster member. The provider sets it to the
 	// SMBIOS UUID, and appends a counter from the second join onwards, such as `<uuid>/2`. A former member in maintenance mode has lost its
 	// disk or booted from another medium, so it is not reinstalled without confirmation. This is an annotation because the status is lost

@@ -202,6 +202,10 @@ type MachineConfigObservation struct {
 	// Diff is the difference between the running and the desired configuration. Secrets are redacted.
 	// +optional
 	Diff string `json:"diff,omitempty"`
+	// Warnings lists the settings of a configured machine that are probably a mistake. Each starts with the name of a validation rule.
+	// +optional
+	// +listType=atomic
+	Warnings []string `json:"warnings,omitempty"`
 	// Contract is the Talos version that the running configuration was generated for. It is set only until the provider has recorded the
 	// Talos version that the cluster was created with.
 	// +optional

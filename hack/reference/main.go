@@ -27,6 +27,7 @@ func run() error {
 		"ichorctl.md":       writeCLI,
 		"metrics.md":        writeMetrics,
 		"provider-flags.md": writeProviderFlags,
+		"rules.md":          writeRules,
 	} {
 		page := bytes.NewBufferString(header)
 		if err := write(page); err != nil {

@@ -28,7 +28,7 @@ var errDiffers = errors.New("the manifests differ")
 
 func (c *Call) newDiffCommand() *cobra.Command {
 	var files, against []string
-	output, exitCode := "", false
+	output, exitCode, isStrict := "", false, false
 	cmd := &cobra.Command{
 		Use:   "diff -f FILE [cluster]",
 		Short: "Preview how manifests would change each machine",
@@ -45,7 +45,7 @@ func (c *Call) newDiffCommand() *cobra.Command {
 			"policies or the safety checks for a removal. Removed and added machines are listed first.\n\n" +
 			"Exit codes:\n" +
 			"  0    the manifests are valid\n" +
-			"  1    the manifests are invalid, or an error occurred\n" +
+			"  1    the manifests are invalid, have a warning with --strict, or an error occurred\n" +
 			"  2    with --exit-code: the manifests are valid and change a cluster or machine",
 		Example: fmt.Sprintf("  %[1]s diff -f prod.yaml\n  git show main:prod.yaml | %[1]s diff -f prod.yaml --against -\n"+
 			"  %[1]s diff -f clusters/ --against ../main/clusters/ --exit-code", c.Name),
@@ -59,14 +59,7 @@ func (c *Call) newDiffCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			err = c.print(output, all, func() string { return c.newPrinter().diffs(all) })
-			if err == nil && slices.ContainsFunc(all, func(d preview.Diff) bool { return len(d.Problems) > 0 }) {
-				return errors.New("a topology cannot use its TalosMachineClass")
-			}
-			if err == nil && exitCode && slices.ContainsFunc(all, func(d preview.Diff) bool { return !d.IsEmpty() }) {
-				return errDiffers
-			}
-			return err
+			return cmp.Or(c.print(output, all, func() string { return c.newPrinter().diffs(all) }), diffResult(all, isStrict, exitCode))
 		},
 	}
 	cmd.Flags().StringSliceVarP(&files, "filename", "f", nil, "YAML or JSON files, or directories, to preview; use - for standard input")
@@ -74,7 +67,23 @@ func (c *Call) newDiffCommand() *cobra.Command {
 		"Files or directories to compare with instead of the management cluster; use - for standard input")
 	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format: json or yaml")
 	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "Exit with 2 if the manifests change anything")
+	cmd.Flags().BoolVar(&isStrict, "strict", false, "Exit with 1 if there is a warning, or if a machine would refuse its change")
 	return cmd
+}
+
+// diffResult returns the error that determines the exit code.
+func diffResult(all []preview.Diff, isStrict, failsOnChange bool) error {
+	isRefused := func(c preview.Change) bool { return c.Effect == preview.Refused }
+	isSuspect := func(d preview.Diff) bool { return len(d.Warnings) > 0 || slices.ContainsFunc(d.Changes, isRefused) }
+	switch {
+	case slices.ContainsFunc(all, func(d preview.Diff) bool { return len(d.Problems) > 0 }):
+		return errors.New("a topology cannot use its TalosMachineClass")
+	case isStrict && slices.ContainsFunc(all, isSuspect):
+		return errors.New("the manifests have warnings, and --strict is set")
+	case failsOnChange && slices.ContainsFunc(all, func(d preview.Diff) bool { return !d.IsEmpty() }):
+		return errDiffers
+	}
+	return nil
 }
 
 // loadManifests adds files to into. It reads the YAML and JSON files of a directory recursively, except hidden ones.
@@ -116,15 +125,23 @@ func isManifestName(name string) bool {
 	return !strings.HasPrefix(name, ".") && slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(name)))
 }
 
+// manifestNamespace returns the namespace of manifests that have none. It needs no management cluster.
+func (c *Call) manifestNamespace() (string, error) {
+	ns, _, err := c.flags.ToRawKubeConfigLoader().Namespace()
+	if err != nil && !clientcmd.IsEmptyConfig(err) {
+		return "", fmt.Errorf("cannot determine the namespace: %w", err)
+	}
+	return cmp.Or(ns, metav1.NamespaceDefault), nil
+}
+
 func (c *Call) computeDiffs(ctx context.Context, files, against, only []string) ([]preview.Diff, error) {
 	if slices.Contains(files, "-") && slices.Contains(against, "-") {
 		return nil, errors.New("only one of -f and --against can read standard input")
 	}
-	ns, _, err := c.flags.ToRawKubeConfigLoader().Namespace()
-	if err != nil && !clientcmd.IsEmptyConfig(err) {
-		return nil, fmt.Errorf("cannot determine the namespace: %w", err)
+	ns, err := c.manifestNamespace()
+	if err != nil {
+		return nil, err
 	}
-	ns = cmp.Or(ns, metav1.NamespaceDefault)
 	after, previous := &preview.Files{Namespace: ns}, &preview.Files{Namespace: ns, Lenient: true}
 	if err := c.loadManifests(ctx, after, files); err != nil {
 		return nil, err
@@ -305,6 +322,9 @@ func (p *printer) diffs(all []preview.Diff) string {
 		}
 		if len(d.Fields) > 0 {
 			p.wrap("  ", "cluster settings that change: "+strings.Join(d.Fields, ", "))
+		}
+		for _, warning := range d.Warnings {
+			p.wrapAfter("  "+p.colorize(yellow, "warning: "), "    ", warning)
 		}
 		for _, note := range d.Notes {
 			p.wrap("  ", note)

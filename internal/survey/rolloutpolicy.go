@@ -100,6 +100,7 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 		f.Unverified = record.Change != ""
 	}
 	applied := m.GetCondition(v1alpha1.TypeConfigApplied)
+	f.Rejected = applied.Reason == reasons.ConfigRejected
 	if f.LastKeyFailed = applied.Reason == reasons.LastKeyFailed; applied.Reason == reasons.CheckUnmet {
 		f.UnmetCheck = applied.Message
 	} else if applied.Reason == reasons.RolloutStopped {

@@ -146,8 +146,8 @@ func (classes approvedClasses) clusters(existing *v1alpha1.TalosCluster, t *topo
 	return []*v1alpha1.TalosCluster{c, older}
 }
 
-// sampleMachines returns one machine for each group that uses a class.
-func (classes approvedClasses) sampleMachines(s topology.TalosTopologySpec) []roster.Machine {
+// allSamples returns one machine for each group that uses a class or an inventory, because its real machines are known only later.
+func (classes approvedClasses) allSamples(s topology.TalosTopologySpec) []roster.Machine {
 	var out []roster.Machine
 	for _, g := range roster.ClassGroups(s) {
 		m := topology.Machine{Name: g.MachineName(1), Address: "192.0.2.1", HardwareAddress: "00:00:5e:00:53:01"}
@@ -159,6 +159,13 @@ func (classes approvedClasses) sampleMachines(s topology.TalosTopologySpec) []ro
 			}
 		}
 		out = append(out, roster.FromClass(g, m, install, false))
+	}
+	for _, p := range s.Pools {
+		if p.From != nil && p.From.Class == "" {
+			out = append(out, roster.FromInventory(p, v1alpha1.InventoryMachine{
+				Name: "any", Address: "192.0.2.1", HardwareAddress: "00:00:5e:00:53:01", Zone: "any",
+			}))
+		}
 	}
 	return out
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/installer"
+	"github.com/maesh/provider-ichor/internal/decide/rules"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
@@ -27,8 +28,11 @@ type renderResult struct {
 	err error
 	// skipped are the patches that were not available for validation.
 	skipped []spec.Patch
-	// notes has a warning for each patch that sets the installer image, or needs a variable or a further patch from another object.
+	// notes has a warning for each patch that needs a variable or a further patch from another object.
 	notes []string
+	// machine describes a valid configuration. usesAddress is true if a patch has the address of that machine.
+	machine     rules.Machine
+	usesAddress bool
 }
 
 // render validates the configuration of a machine. If the configuration form of its cluster is unknown, either form is accepted. If
@@ -108,18 +112,25 @@ func (j *Validator) renderAs(
 	}
 	var config []byte
 	if config, v.err = machineconfig.Render(in); v.err == nil {
-		v.checkInstallImage(in, config, spec.Installer(c, m, ""))
+		v.machine, v.err = spec.Describe(c, m, in, config)
+		v.usesAddress, v.err = spec.UsesAddress(in.Patches), cmp.Or(v.err, checkInstallImage(in, config, spec.Installer(c, m, "")))
 	}
+	v.machine.IsPartial = v.err != nil || len(v.skipped)+len(v.notes) > 0
 	return v.withoutUncertainError(definer)
 }
 
 // withoutUncertainError drops an error that a patch which was not rendered may fix. definer names the object that has further patches, or
 // is empty.
 func (v renderResult) withoutUncertainError(definer string) renderResult {
+	if fe, ok := errors.AsType[*machineconfig.FieldError](v.err); ok && fe.Incomplete && (definer != "" || len(v.skipped) > 0) {
+		v.err, v.machine.Invalid = nil, fe.Error()
+	}
 	switch pe, ok := errors.AsType[*machineconfig.PatchError](v.err); {
-	case !ok || pe.Malformed:
+	case !ok || pe.Malformed || (pe.Protected && definer == ""):
 	case len(v.skipped)+len(v.notes) > 0:
-		v.err = nil
+		if v.err = nil; len(v.notes) == 0 {
+			v.machine.Invalid = pe.Error()
+		}
 	case pe.Incomplete && definer != "":
 		v.err, v.notes = nil, []string{fmt.Sprintf("%s is refused unless %s completes it: %s", pe.Name, definer, pe.Problem)}
 	}
@@ -138,20 +149,17 @@ func (lookup ConfigMapLookup) Text(ctx context.Context, namespace string, p v1al
 	return nil, false
 }
 
-// checkInstallImage warns about a patch that sets the installer image. It rejects an image with another schematic than the spec, because
-// the provider would install it, and then immediately replace it.
-func (v *renderResult) checkInstallImage(in machineconfig.Input, config []byte, desired installer.Spec) {
+// checkInstallImage rejects a patch that sets an installer image with another schematic than the spec, because the provider would install
+// it, and then immediately replace it.
+func checkInstallImage(in machineconfig.Input, config []byte, desired installer.Spec) error {
 	patched := installer.Spec{Image: in.PatchedImage(config)}
-	switch {
-	case patched.Image == "":
-	case desired.SchematicID() == "" || patched.SchematicID() == desired.SchematicID() ||
-		installer.WasUnrecognized(desired.Image): // Earlier releases accepted any patch with such an image.
-		v.notes = append(v.notes, installer.PatchNotice)
-	default:
-		i := slices.IndexFunc(in.Patches, func(p machineconfig.Patch) bool { return bytes.Contains(p.Data, []byte(patched.Image)) })
-		v.err = &machineconfig.PatchError{Name: in.Patches[max(i, 0)].Name, Malformed: true, Problem: "it sets an installer image that the " +
-			"provider would replace with the installer in the spec. Remove the image from the patch, and set installer on the machine or its pool"}
+	if patched.Image == "" || desired.SchematicID() == "" || patched.SchematicID() == desired.SchematicID() ||
+		installer.WasUnrecognized(desired.Image) { // Earlier releases accepted any patch with such an image.
+		return nil
 	}
+	i := slices.IndexFunc(in.Patches, func(p machineconfig.Patch) bool { return bytes.Contains(p.Data, []byte(patched.Image)) })
+	return &machineconfig.PatchError{Name: in.Patches[max(i, 0)].Name, Malformed: true, Problem: "it sets an installer image that the " +
+		"provider would replace with the installer in the spec. Remove the image from the patch, and set installer on the machine or its pool"}
 }
 
 // validateMachine validates the configuration of a machine in cluster c. If c is nil, the configuration form is unknown and either form

@@ -70,18 +70,11 @@ func (j *Validator) checkResources(
 	if err := roster.CheckDuplicates(listed); err != nil {
 		return err
 	}
-	// Machines from a class or an inventory are known only later, so sample machines are validated instead.
-	samples := classes.sampleMachines(t.Spec)
-	for _, p := range t.Spec.Pools {
-		if p.From != nil && p.From.Class == "" {
-			samples = append(samples, roster.FromInventory(p, v1alpha1.InventoryMachine{
-				Name: "any", Address: "192.0.2.1", HardwareAddress: "00:00:5e:00:53:01", Zone: "any",
-			}))
-		}
-	}
+	samples := classes.allSamples(t.Spec)
+	names := newFieldNames(t, slices.Concat(listed, samples))
 	var first error
 	for _, c := range classes.clusters(existing, t) {
-		err := j.checkConfigurations(ctx, c, listed, samples)
+		err := j.checkConfigurations(ctx, c, names, listed, samples)
 		if err == nil {
 			return nil
 		}
@@ -91,7 +84,9 @@ func (j *Validator) checkResources(
 }
 
 // checkConfigurations returns an error if the cluster of a topology or one of its machines would have an invalid configuration.
-func (j *Validator) checkConfigurations(ctx context.Context, c *v1alpha1.TalosCluster, listed, samples []roster.Machine) error {
+func (j *Validator) checkConfigurations(
+	ctx context.Context, c *v1alpha1.TalosCluster, names fieldNames, listed, samples []roster.Machine,
+) error {
 	if err := j.validateCluster(ctx, c).err; err != nil {
 		return renameField(err, func(field string) string {
 			return "spec." + strings.TrimSuffix(strings.TrimPrefix(field, "spec.forProvider."), fmt.Sprintf(" of TalosCluster %q", c.GetName()))
@@ -103,21 +98,27 @@ func (j *Validator) checkConfigurations(ctx context.Context, c *v1alpha1.TalosCl
 		if i >= len(listed) {
 			render = j.renderSample
 		}
-		one := &v1alpha1.TalosMachine{}
-		one.SetNamespace(c.GetNamespace())
-		one.SetName(c.GetName() + "-" + m.Name)
-		one.Spec.ForProvider = m.Parameters
+		one := machineOf(c, m)
 		err := cmp.Or(checkIdentity(m.Parameters), checkSettings(m.Parameters), checkInstaller(m.Parameters.Installer), validateFields(c, one))
 		if err == nil && !slices.ContainsFunc(validated, func(o *v1alpha1.TalosMachine) bool { return hasSamePatchInputs(o, one) }) {
 			err = render(ctx, c, one, "").err
 			validated = append(validated, one)
 		}
 		if err != nil {
-			return fmt.Errorf("machine %q: %w", m.Name,
-				renameField(err, func(field string) string { return strings.TrimPrefix(field, "spec.forProvider.") }))
+			return fmt.Errorf("machine %q: %w", m.Name, renameField(err, func(field string) string {
+				return strings.TrimPrefix(names.translate(one.GetName(), field), "spec.forProvider.")
+			}))
 		}
 	}
 	return nil
+}
+
+func machineOf(c *v1alpha1.TalosCluster, m roster.Machine) *v1alpha1.TalosMachine {
+	one := &v1alpha1.TalosMachine{}
+	one.SetNamespace(c.GetNamespace())
+	one.SetName(c.GetName() + "-" + m.Name)
+	one.Spec.ForProvider = m.Parameters
+	return one
 }
 
 // hasSamePatchInputs reports whether two machines have the same patches, role and install settings. If one renders, the other does too.

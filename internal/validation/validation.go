@@ -25,6 +25,8 @@ type Validator struct {
 	slots      chan struct{}
 	cache      renderCache
 	configMaps ConfigMapLookup
+	// previous renders the state before a change, if that has other ConfigMaps. It may be nil.
+	previous *Validator
 }
 
 // A ConfigMapLookup returns a ConfigMap, or nil if it is not available.
@@ -34,6 +36,9 @@ type ConfigMapLookup func(ctx context.Context, namespace, name string) *corev1.C
 func New(configMaps ConfigMapLookup) *Validator {
 	return &Validator{configMaps: configMaps, slots: make(chan struct{}, maxConcurrentRenders)}
 }
+
+// UsePrevious makes Review read the patches of the previous state from other ConfigMaps. It must precede the first use.
+func (j *Validator) UsePrevious(configMaps ConfigMapLookup) { j.previous = New(configMaps) }
 
 // Cluster rejects new configuration errors and unsupported upgrade paths from the running versions. before is nil for a new cluster.
 func (j *Validator) Cluster(ctx context.Context, before, c *v1alpha1.TalosCluster) (warnings []string, err error) {

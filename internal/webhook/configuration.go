@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/validation"
 )
@@ -27,8 +28,20 @@ func (v *machineValidator) validateConfig(ctx context.Context, before, m *v1alph
 	if warning != "" {
 		all = append(all, warning)
 	}
-	return all, err
+	if err != nil || c == nil || isComposed(m) {
+		return all, err
+	}
+	from := validation.State{}
+	if before != nil {
+		from = validation.State{Cluster: c, Machines: []*v1alpha1.TalosMachine{before}}
+	}
+	report := v.configs.Review(ctx, from, validation.State{Cluster: c, Machines: []*v1alpha1.TalosMachine{m}})
+	return append(all, report.Warnings()...), report.Err()
 }
+
+// isComposed reports whether a topology has composed an object. The validation rules were then applied to the whole topology. They must
+// not refuse one part of its change.
+func isComposed(o client.Object) bool { return o.GetLabels()[topology.LabelTopology] != "" }
 
 // getCluster returns the TalosCluster to validate a machine with. If there is none, it returns nil and a warning.
 func (v *machineValidator) getCluster(ctx context.Context, m *v1alpha1.TalosMachine) (c *v1alpha1.TalosCluster, warning string, err error) {

@@ -3,6 +3,7 @@ package webhook
 import (
 	"context"
 
+	"k8s.io/apimachinery/pkg/api/equality"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -14,7 +15,7 @@ type clusterValidator struct{ configs *validation.Validator }
 
 // ValidateCreate rejects a cluster whose configuration would be invalid for its machines.
 func (v *clusterValidator) ValidateCreate(ctx context.Context, c *v1alpha1.TalosCluster) (admission.Warnings, error) {
-	return v.configs.Cluster(ctx, nil, c)
+	return v.validate(ctx, nil, c)
 }
 
 // ValidateUpdate rejects new configuration errors and unsupported upgrade paths from the running versions. It admits every change to a
@@ -23,7 +24,16 @@ func (v *clusterValidator) ValidateUpdate(ctx context.Context, before, c *v1alph
 	if c.GetDeletionTimestamp() != nil {
 		return nil, nil
 	}
-	return v.configs.Cluster(ctx, before, c)
+	return v.validate(ctx, before, c)
+}
+
+func (v *clusterValidator) validate(ctx context.Context, before, c *v1alpha1.TalosCluster) (admission.Warnings, error) {
+	warnings, err := v.configs.Cluster(ctx, before, c)
+	if err != nil || isComposed(c) || (before != nil && equality.Semantic.DeepEqual(before.Spec.ForProvider, c.Spec.ForProvider)) {
+		return warnings, err
+	}
+	report := v.configs.Review(ctx, validation.State{Cluster: before}, validation.State{Cluster: c})
+	return append(warnings, report.Warnings()...), report.Err()
 }
 
 // ValidateDelete rejects a deletion that was not explicitly allowed, because it would tear down the whole cluster.

@@ -74,7 +74,15 @@ func (v *topologyValidator) validate(ctx context.Context, r admission.Request) a
 		return toResponse(fmt.Errorf("cannot get TalosCluster %q: %w", now.GetName(), err))
 	}
 	classes, warnings := v.readClasses(ctx, now)
-	return toResponse(v.configs.Topology(ctx, c, before, now, classes...)).WithWarnings(warnings...)
+	if err := v.configs.Topology(ctx, c, before, now, classes...); err != nil {
+		return toResponse(err).WithWarnings(warnings...)
+	}
+	stored := before
+	if stored == nil && c != nil { // The topology is created again for its cluster, whose machines may already have these settings.
+		stored = now
+	}
+	report := v.configs.ReviewTopology(ctx, c, nil, stored, now, classes...)
+	return toResponse(report.Err()).WithWarnings(append(warnings, report.Warnings()...)...)
 }
 
 // readClasses returns the approved classes that a topology uses, and a warning for each other class. A GitOps controller can apply a

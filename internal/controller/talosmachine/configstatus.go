@@ -28,6 +28,9 @@ func (e *external) setDriftStatus(mg *v1alpha1.TalosMachine) {
 	if diff, known := e.observed.drift.Diff.Get(); known {
 		c.Diff = diff
 	}
+	if warnings, known := e.observed.drift.Warnings.Get(); known {
+		c.Warnings = warnings
+	}
 	if patched, known := e.observed.drift.PatchesImage.Get(); known && mg.Status.AtProvider.Image != nil {
 		mg.Status.AtProvider.Image.Patched = patched
 	}

@@ -250,6 +250,8 @@ type Machine struct {
 
 // A Config is the result of the last comparison between the running and the desired configuration of a machine.
 type Config struct {
+	// Rejected is true if the desired configuration is invalid or refused. The other fields may then describe an earlier spec.
+	Rejected bool
 	// Compared is the cluster generation that was used for the comparison. It matches no generation if the desired configuration has since
 	// changed without a spec change.
 	Compared int64

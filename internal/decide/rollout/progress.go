@@ -75,7 +75,7 @@ func (p *Progress) count(m facts.Machine, hasOldKubelet bool, generation int64, 
 
 // isUpdated reports whether a machine runs the spec of this generation. A machine does not count before its install has finished.
 func isUpdated(m facts.Machine, generation int64) bool {
-	return !m.Config.Pending && m.Config.Compared == generation && m.Install.Phase == ""
+	return !m.Config.Pending && !m.Config.Rejected && m.Config.Compared == generation && m.Install.Phase == ""
 }
 
 func policyWaitReason(p facts.RolloutPolicy) string {

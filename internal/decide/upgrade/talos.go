@@ -2,6 +2,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -138,16 +139,20 @@ func (t Talos) followsFailedPull(f facts.Cluster, c configure.Config) bool {
 // check returns an error if the upgrade must not start. Admission may have been bypassed, or may not have known the running version.
 func (t Talos) check() error {
 	running, _ := t.Running.Get()
-	switch {
-	case t.ImageErr != nil:
-		return fmt.Errorf("cannot upgrade Talos: %w", t.ImageErr)
-	case len(t.ExperimentalEtcdArgs) > 0 && compat.ChangesEtcd(running, t.Desired):
-		args := slices.Compact(slices.Sorted(slices.Values(t.ExperimentalEtcdArgs)))
-		return fmt.Errorf("cannot upgrade Talos: etcd in Talos %s does not start with %s. Set the version back to %s, remove the listed "+
-			"flags from cluster.etcd.extraArgs, and retry the upgrade when all control planes run that configuration",
-			t.Desired, strings.Join(args, ", "), running)
+	if err := cmp.Or(t.ImageErr, CheckEtcdArgs(running, t.Desired, t.ExperimentalEtcdArgs)); err != nil {
+		return fmt.Errorf("cannot upgrade Talos: %w", err)
 	}
 	return compat.CheckTalosStep([]string{running}, t.Desired)
+}
+
+// CheckEtcdArgs returns an error if the etcd of the desired Talos version does not start with the experimental flags of a machine.
+func CheckEtcdArgs(running, desired string, experimental []string) error {
+	if len(experimental) == 0 || !compat.ChangesEtcd(running, desired) {
+		return nil
+	}
+	return fmt.Errorf("etcd in Talos %s does not start with %s. Set the version back to %s, remove the listed flags from "+
+		"cluster.etcd.extraArgs, and retry the upgrade when all control planes run that configuration",
+		desired, strings.Join(slices.Compact(slices.Sorted(slices.Values(experimental))), ", "), running)
 }
 
 // isCanceled reports whether a rollback has withdrawn an upgrade that had not failed.

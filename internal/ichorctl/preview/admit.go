@@ -44,6 +44,34 @@ func (f *Files) admit(ctx context.Context, before, after ClusterObjects) error {
 	return f.admitMachines(ctx, v, before, after)
 }
 
+// review applies the validation rules, and returns the first refusal as an error.
+func (f *Files) review(ctx context.Context, before, after ClusterObjects) (validation.Report, error) {
+	if after.Cluster == nil {
+		return nil, nil
+	}
+	v, from := validation.New(after.ConfigMaps.lookup), before.state()
+	v.UsePrevious(before.ConfigMaps.lookup)
+	if t := after.topology; t != nil {
+		report := v.ReviewTopology(ctx, from.Cluster, from.Machines, cmp.Or(before.topology, before.Stored), t)
+		return report, f.errorIn(t.Kind, t, report.Err())
+	}
+	report := v.Review(ctx, from, after.state())
+	refusal, _ := report.Refusal()
+	if m, was := after.Machines[refusal.Machine], before.Machines[refusal.Machine]; m != nil &&
+		(was == nil || !validation.IsSpecUnchanged(was, m)) && !strings.Contains(refusal.Message, "of TalosCluster") {
+		return report, f.errorIn(v1alpha1.TalosMachineKind, m, report.Err())
+	}
+	return report, f.errorIn(v1alpha1.TalosClusterKind, after.Cluster, report.Err())
+}
+
+func (d *ClusterObjects) state() validation.State {
+	s := validation.State{Cluster: d.Cluster}
+	for _, name := range slices.Sorted(maps.Keys(d.Machines)) {
+		s.Machines = append(s.Machines, d.Machines[name])
+	}
+	return s
+}
+
 func (f *Files) admitMachines(ctx context.Context, v *validation.Validator, before, after ClusterObjects) error {
 	owners := map[string][]*v1alpha1.TalosMachine{}
 	for _, name := range slices.Sorted(maps.Keys(after.Machines)) {

@@ -135,14 +135,6 @@ func (c *Change) addImage(from, to source, have, want []byte) {
 	case c.Effect != Reboots:
 		c.Effect, after = cmp.Or(c.Effect, Deferred), []string{"~ installer: " + is + " is used for the next installation or upgrade"}
 	}
-	lines := slices.Concat(upgrade, []string{c.Diff}, after, []string{to.patchedImageNotice(want)})
+	lines := slices.Concat(upgrade, []string{c.Diff}, after)
 	c.Diff = strings.Join(slices.DeleteFunc(lines, func(line string) bool { return line == "" }), "\n")
-}
-
-// patchedImageNotice returns a comment if a patch sets the installer image. config is nil if it could not be rendered.
-func (s source) patchedImageNotice(config []byte) string {
-	if s.patchedImage(config) == "" {
-		return ""
-	}
-	return "# " + installer.PatchNotice
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -29,6 +30,8 @@ type Files struct {
 	Namespace string
 	// Lenient skips the schema validation. It is set for previous manifests, because the change may be the one that corrects them.
 	Lenient bool
+	// KeepsSecrets loads the Secrets in the files, for Render. Compare never reads them.
+	KeepsSecrets bool
 
 	clusters   map[types.NamespacedName]*v1alpha1.TalosCluster
 	topologies map[types.NamespacedName]*topology.TalosTopology
@@ -37,6 +40,7 @@ type Files struct {
 	// configMaps holds the ConfigMaps by namespace. configMapErrors holds the problems that apply if a patch refers to a ConfigMap.
 	configMaps      map[string]ConfigMaps
 	configMapErrors map[types.NamespacedName]error
+	secrets         map[types.NamespacedName]*corev1.Secret
 	// sources maps the kind, namespace and name of each object to its file.
 	sources map[string]string
 	// bytes, documents and composed count the input against its limits. composed is the size of the objects that all topologies compose.
@@ -46,7 +50,7 @@ type Files struct {
 // Load adds the YAML or JSON documents of one file. Errors start with the file name.
 func (f *Files) Load(ctx context.Context, file string, r io.Reader) error {
 	if f.sources == nil {
-		f.classes = Classes{}
+		f.classes, f.secrets = Classes{}, map[types.NamespacedName]*corev1.Secret{}
 		f.clusters, f.topologies = map[types.NamespacedName]*v1alpha1.TalosCluster{}, map[types.NamespacedName]*topology.TalosTopology{}
 		f.sources, f.configMaps, f.configMapErrors = map[string]string{}, map[string]ConfigMaps{}, map[types.NamespacedName]error{}
 	}
@@ -71,11 +75,12 @@ func parseDocument(data []byte) (value any, err error) {
 	if err := machineconfig.CheckAliases(data); err != nil {
 		return nil, err
 	}
-	convert := yaml.YAMLToJSON
 	if isOwnGroup(string(data)) {
-		convert = yaml.YAMLToJSONStrict
+		if err := machineconfig.CheckDuplicateKeys(data); err != nil {
+			return nil, err
+		}
 	}
-	if data, err = convert(data); err != nil {
+	if data, err = yaml.YAMLToJSON(data); err != nil {
 		return nil, errors.New(strings.Join(strings.Fields(err.Error()), " "))
 	}
 	return value, json.Unmarshal(data, &value)
@@ -96,6 +101,8 @@ func (f *Files) addValue(ctx context.Context, file string, value any) error {
 		items, _ = object["items"].([]any)
 	case u.GetAPIVersion() == "v1" && u.GetKind() == "ConfigMap":
 		f.addConfigMap(file, u)
+	case u.GetAPIVersion() == "v1" && u.GetKind() == "Secret":
+		f.addSecret(u)
 	case isOwnGroup(u.GetAPIVersion()) || (!strings.Contains(u.GetAPIVersion(), "/") && isDescribedKind(u.GetKind())):
 		if err := f.addObject(ctx, file, u); err != nil {
 			return fmt.Errorf("%s %q: %w", cmp.Or(u.GetKind(), "object"), u.GetName(), err)

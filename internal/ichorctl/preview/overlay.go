@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -55,6 +56,7 @@ func (f *Files) Previous(key types.NamespacedName) ClusterObjects {
 func (d *ClusterObjects) assumeRolledOut() {
 	versions, at := d.Cluster.DesiredVersions(), &d.Cluster.Status.AtProvider
 	at.Versions.Talos, at.Versions.Kubernetes, at.BeganWith = []string{versions.Talos}, []string{versions.Kubernetes}, versions.Talos
+	d.Cluster.SetConditions(xpv2.Condition{Type: v1alpha1.TypeRolledOut, Status: corev1.ConditionTrue, ObservedGeneration: d.Cluster.Generation})
 }
 
 // overlay returns the objects of one cluster that would result from applying the files to the existing objects.

@@ -74,6 +74,8 @@ type Diff struct {
 	Fields []string `json:"fields,omitempty"`
 	// Problems lists the reasons why the topology could not create or replace VMs.
 	Problems []Problem `json:"problems,omitempty"`
+	// Warnings lists the settings that are probably a mistake, or have a side effect.
+	Warnings []string `json:"warnings,omitempty"`
 	// Notes lists assumptions and hints for the reader.
 	Notes []string `json:"notes,omitempty"`
 }
@@ -116,6 +118,10 @@ func (f *Files) Compare(ctx context.Context, key types.NamespacedName, before Cl
 	if err != nil {
 		return d, err
 	}
+	report, err := f.review(ctx, before, after)
+	if d.Warnings = report.Warnings(); err != nil {
+		return d, err
+	}
 	if d.IsNew, d.IsDeleted = before.Cluster == nil && after.Cluster != nil, before.Cluster != nil && after.Cluster == nil; d.IsDeleted {
 		d.Notes = append(
 			d.Notes,
@@ -126,7 +132,7 @@ func (f *Files) Compare(ctx context.Context, key types.NamespacedName, before Cl
 		d.IsNew = false // The topology exists, and continues to wait for its endpoint.
 	}
 	d.Fields = append(changedClusterFields(before.Cluster, after.Cluster), f.changedEndpointResources(key, before, after)...)
-	d.Changes, err = compareMachines(ctx, before, after)
+	d.Changes, err = compareMachines(ctx, before, after, report)
 	return d, err
 }
 
@@ -147,12 +153,15 @@ func (f *Files) selectForm(ctx context.Context, key types.NamespacedName, before
 }
 
 // compareMachines returns the changes of all machines. Machines with identical changes are grouped.
-func compareMachines(ctx context.Context, before, after ClusterObjects) ([]Change, error) {
+func compareMachines(ctx context.Context, before, after ClusterObjects, report validation.Report) ([]Change, error) {
 	all := []Change{}
 	for _, name := range machineNames(before, after) {
 		ofVM, c, err := changesOf(name, before, after)
 		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return nil, fmt.Errorf("machine %q: %w", name, err)
+		}
+		if report.Blocks(name) {
+			c.Effect = Refused
 		}
 		all = addChange(addChange(all, name, ofVM), name, c)
 	}
@@ -203,12 +212,11 @@ func changeOf(name string, before, after ClusterObjects) (Change, error) {
 	case is == nil:
 		return Change{Effect: Removes}, nil
 	case was == nil || before.Cluster == nil:
-		config, err := render(after.source(name))
+		_, err := render(after.source(name))
 		_, unavailable := describeUnread(after.source(name))
-		return Change{Effect: Joins, Diff: installNotices(after.source(name), config), Unavailable: unavailable}, ignoreUnread(err)
+		return Change{Effect: Joins, Unavailable: unavailable}, ignoreUnread(err)
 	case !was.Spec.ForProvider.Approved && is.Spec.ForProvider.Approved:
-		config, _ := render(after.source(name)) // The validation reports an error.
-		return Change{Effect: Approves, Diff: installNotices(after.source(name), config)}, nil
+		return Change{Effect: Approves}, nil
 	}
 	c, err := compareMachine(before.source(name), after.source(name))
 	fields := changedMachineFields(was, is)
@@ -219,11 +227,6 @@ func changeOf(name string, before, after ClusterObjects) (Change, error) {
 		c.Effect, c.Diff = cmp.Or(c.Effect, Settings), strings.TrimSpace(c.Diff+"\n~ "+strings.Join(fields, "\n~ "))
 	}
 	return c, err
-}
-
-// installNotices returns the comments about patches that override the installation. config is nil if it could not be rendered.
-func installNotices(s source, config []byte) string {
-	return strings.TrimSpace(patchedDisk(s, config) + "\n" + s.patchedImageNotice(config))
 }
 
 // machineNames returns all machine names in rollout order, with control plane nodes first.
@@ -303,27 +306,33 @@ func effectOf(is machineconfig.Comparison, restarted []string) Effect {
 	return NoRestart
 }
 
-// render renders the configuration of a machine without the patches that cannot be read.
+// render renders the configuration of a machine with sample keys, and without the patches that cannot be read.
 func render(s source) ([]byte, error) {
 	bundle, err := machineconfig.Sample()
 	if err != nil {
 		return nil, err
 	}
+	config, err := s.renderWith(bundle, func(p spec.Patch) ([]byte, bool) { return s.configMaps.text(p.ConfigPatch) })
+	pe, isPatch := errors.AsType[*machineconfig.PatchError](err)
+	fe, isField := errors.AsType[*machineconfig.FieldError](err)
+	if mayDepend := (isPatch && !pe.Malformed && !pe.Protected) || (isField && fe.Incomplete); mayDepend && len(s.unreadPatches()) > 0 {
+		return nil, errUnread
+	}
+	return config, err
+}
+
+// renderWith renders the configuration of a machine with the patches for which read returns a text.
+func (s source) renderWith(bundle *machineconfig.Bundle, read func(spec.Patch) ([]byte, bool)) ([]byte, error) {
 	c, m := s.cluster.DeepCopy(), s.machine
 	delete(c.Annotations, v1alpha1.AnnotationKubelets) // Kubelets are upgraded later. Show their final version.
 	in := spec.Input(c, m, "")
 	in.Bundle, in.ContractVersion = bundle.WithHistory(spec.ContractVersion(c)), compat.Oldest(c.Status.AtProvider.Versions.Talos)
 	for _, p := range spec.Patches(c, m) {
-		if text, ok := s.configMaps.text(p.ConfigPatch); ok {
+		if text, ok := read(p); ok {
 			in.Patches = append(in.Patches, p.Load(text))
 		}
 	}
-	config, err := machineconfig.Render(in)
-	var pe *machineconfig.PatchError
-	if errors.As(err, &pe) && !pe.Malformed && len(s.unreadPatches()) > 0 {
-		return nil, errUnread
-	}
-	return config, err
+	return machineconfig.Render(in)
 }
 
 // errUnread reports that a configuration is invalid without the patches that cannot be read. It may be valid with them.

@@ -131,6 +131,9 @@ func (s *kindSchema) admit(ctx context.Context, object map[string]any) error {
 		return fmt.Errorf("invalid metadata: %w", err)
 	}
 	if unknown = append(unknown, s.setDefaults(object)...); len(unknown) > 0 {
+		if patch, _, isMapping := strings.Cut(unknown[0], ".inline."); isMapping {
+			return fmt.Errorf("%s.inline must be a string. Write inline: | before the patch", patch)
+		}
 		return fmt.Errorf("unknown field %s", strings.Join(unknown, ", "))
 	}
 	if meta == nil {
@@ -140,6 +143,11 @@ func (s *kindSchema) admit(ctx context.Context, object map[string]any) error {
 	problems := apivalidation.ValidateObjectMeta(meta, true, apivalidation.NameIsDNSSubdomain, field.NewPath("metadata"))
 	problems = append(problems, openapi.ValidateCustomResource(nil, object, s.values)...)
 	problems = append(problems, listtype.ValidateListSetsAndMaps(nil, s.structure, object)...)
+	for _, p := range problems {
+		if p.Type == field.ErrorTypeTypeInvalid && strings.Contains(p.Field, ".vars.") {
+			p.Detail = "it must be a string. Quote the value; a patch can still use it as a number or a boolean"
+		}
+	}
 	if len(problems) == 0 { // CEL rules assume valid types and lengths.
 		problems, _ = s.rules().Validate(ctx, nil, s.structure, object, nil, celconfig.RuntimeCELCostBudget)
 	}

@@ -43,6 +43,7 @@ type match struct {
 	image     talos.Image
 	notice    string
 	isPatched facts.Known[bool]
+	warnings  facts.Known[[]string]
 }
 
 // A Machine is the part of the Talos API that Detect reads in addition to the Subject's observation.
@@ -85,6 +86,8 @@ type Result struct {
 	VersionNotice, KubeletNotice string
 	// ImageNotice describes an installer setting that does not have its intended effect, or is empty.
 	ImageNotice string
+	// Warnings are the results of the validation rules.
+	Warnings facts.Known[[]string]
 	// PatchesImage reports whether a patch sets the installer image.
 	PatchesImage facts.Known[bool]
 	// Images are the Kubernetes images that the machine must pull now, or nil.
@@ -230,7 +233,7 @@ func (c *comparison) compareActive(ctx context.Context) error {
 	image, _ := c.Image.Get()
 	stored, _ := c.matched.Load(c.Machine.GetUID())
 	last, _ := stored.(match)
-	c.result.ImageNotice, c.result.PatchesImage = last.notice, last.isPatched
+	c.result.ImageNotice, c.result.PatchesImage, c.result.Warnings = last.notice, last.isPatched, last.warnings
 	// A match ignores the installer image, but an upgrade needs the desired one.
 	if last.input != digest || last.image != image || c.talos.IsDue() || c.result.Config.Last.IsOpenUpgrade() {
 		if desired, c.result.ImageNotice, err = c.renderWithImage(in); err != nil {
@@ -242,7 +245,9 @@ func (c *comparison) compareActive(ctx context.Context) error {
 		return fmt.Errorf("cannot compare the running configuration: %w", err)
 	}
 	if active.Equal {
-		c.matched.Store(c.Machine.GetUID(), match{input: digest, image: image, notice: c.result.ImageNotice, isPatched: c.result.PatchesImage})
+		c.matched.Store(c.Machine.GetUID(), match{
+			input: digest, image: image, notice: c.result.ImageNotice, isPatched: c.result.PatchesImage, warnings: c.result.Warnings,
+		})
 	}
 	c.result.Desired, c.result.Diff = desired, facts.Of(active.Explained())
 	const maxDeferred = 3

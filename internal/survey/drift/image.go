@@ -84,6 +84,10 @@ func (c *comparison) renderWithImage(in machineconfig.Input) (config []byte, not
 			return nil, "", err
 		}
 	}
+	warnings, err := c.review(in, config, c.actual.Active)
+	if c.result.Warnings = facts.Of(warnings); err != nil {
+		return nil, "", err
+	}
 	c.talos.NeedsConfig = have.IgnoresImage && desired.AddsGRUBArgs(running)
 	c.talos.LosesKernelArgs = have.HasExtraArgs && have.IgnoresImage
 	if notice = installer.KernelArgsNotice(running, want); notice == "" && desired.Patched != "" {

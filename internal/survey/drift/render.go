@@ -64,7 +64,8 @@ func (s Subject) FirstConfig(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, s.explainRejection(ctx, err)
 	}
-	return config, cmp.Or(s.checkFirstImage(in, config), s.checkStorage(config), s.checkLinks(config))
+	_, err = s.review(in, config, nil)
+	return config, cmp.Or(err, s.checkFirstImage(in, config), s.checkStorage(config), s.checkLinks(config))
 }
 
 // explainRejection names the Talos version of the machine as the cause of an error, if the desired version accepts the configuration.

@@ -87,7 +87,7 @@ var effectRules = []struct {
 		KubeAuthenticationConfig KubeAuthorizerConfig KubeEtcdEncryptionConfig`},
 	{restarts("controller manager"), `cluster.controllerManager KubeControllerManagerConfig`},
 	{restarts("scheduler"), `cluster.scheduler KubeSchedulerConfig`},
-	{restarts("kubelet"), `machine.kubelet KubeletConfig KubeCredentialProviderConfig`},
+	{restarts("kubelet"), `machine.kubelet KubeletConfig KubeCredentialProviderConfig HostnameConfig machine.network.hostname`},
 	{restarts("container runtime"), `CRIBaseRuntimeSpecConfig CRICustomizationConfig`},
 
 	{immediate, `debug machine.ca machine.acceptedCAs machine.time machine.certSANs machine.network machine.sysfs machine.sysctls
@@ -103,7 +103,7 @@ var effectRules = []struct {
 	{immediate, `ExistingVolumeConfig ExternalVolumeConfig FilesystemScrubConfig FilesystemTrimConfig LVMLogicalVolumeConfig
 		LVMVolumeGroupConfig RAIDArrayConfig RawVolumeConfig SwapVolumeConfig UserVolumeConfig VolumeConfig ZswapConfig`},
 	{immediate, `BGPInstanceConfig BlackholeRouteConfig BondConfig BridgeConfig DHCPv4Config DHCPv6Config DummyLinkConfig EthernetConfig
-		HCloudVIPConfig HTTPProbeConfig HostnameConfig KubeSpanConfig KubeSpanEndpoints KubeSpanEndpointsConfig Layer2VIPConfig
+		HCloudVIPConfig HTTPProbeConfig KubeSpanConfig KubeSpanEndpoints KubeSpanEndpointsConfig Layer2VIPConfig
 		LinkAliasConfig LinkConfig NetworkDefaultActionConfig NetworkRuleConfig ResolverConfig RoutingRuleConfig StaticHostConfig
 		TCPProbeConfig TimeSyncConfig VLANConfig VRFConfig VethConfig WireguardConfig`},
 	{immediate, `ContainerConfig EtcFileConfig EventSinkConfig ExtensionServiceConfig ImageCacheConfig ImageVerificationConfig

@@ -23,6 +23,10 @@ func ExperimentalEtcdArgs(data []byte) []string {
 		return nil // The caller has already parsed and compared this configuration.
 	}
 	args, _ := mapAt(findDocument(all, mainDocument), "cluster", "etcd", "extraArgs")
+	return experimental(args)
+}
+
+func experimental[V any](args map[string]V) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(args)), func(a string) bool { return !strings.HasPrefix(a, "experimental-") })
 }
 

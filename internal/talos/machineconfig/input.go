@@ -122,6 +122,8 @@ type FieldError struct {
 	Value string
 	// Problem describes the error in a sentence without a final period.
 	Problem string
+	// Incomplete is true if a patch can make the value valid.
+	Incomplete bool
 }
 
 func (e *FieldError) Error() string {
@@ -138,6 +140,8 @@ type PatchError struct {
 	Malformed bool
 	// Incomplete is true if the patch is valid, and only lacks settings that another patch can add.
 	Incomplete bool
+	// Protected is true if the patch changes a protected field, which no other patch can correct.
+	Protected bool
 	// Variable is the undefined variable that the patch uses, if that is the error.
 	Variable string
 }

@@ -38,9 +38,9 @@ func (in *Input) checkKindsSupported(c coreconfig.Provider) error {
 	for _, d := range c.Documents() {
 		for minor, kinds := range kindsByMinor {
 			if minor > talos.Minor && slices.Contains(kinds, d.Kind()) {
+				hint := cmp.Or(olderFormHint(d.Kind()), fmt.Sprintf("They can be used once all machines run Talos 1.%d", minor))
 				//nolint:staticcheck // The message starts with a proper noun.
-				return fmt.Errorf("Talos 1.%d does not support %s documents. They can be used once all machines run Talos 1.%d",
-					talos.Minor, d.Kind(), minor)
+				return fmt.Errorf("Talos 1.%d does not support %s documents. %s", talos.Minor, d.Kind(), hint)
 			}
 		}
 	}

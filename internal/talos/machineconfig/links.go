@@ -20,6 +20,10 @@ func NetworkOf(data []byte) (facts.Network, error) {
 	if err != nil {
 		return facts.Network{}, fmt.Errorf("cannot read the links of the machine configuration: %w", err)
 	}
+	return networkOf(c), nil
+}
+
+func networkOf(c config.Config) facts.Network {
 	n := networkReader{facts.Network{HasDefaultDHCP: c.RunDefaultDHCPOperators()}}
 	for _, a := range c.NetworkLinkAliasConfigs() {
 		n.Aliases = append(n.Aliases, facts.LinkAlias{Name: a.Name(), Selector: a.LinkSelector().String()})
@@ -39,7 +43,7 @@ func NetworkOf(data []byte) (facts.Network, error) {
 			n.addDevice(d)
 		}
 	}
-	return n.Network, nil
+	return n.Network
 }
 
 func linkOf(c config.NetworkCommonLinkConfig) facts.LinkSpec {

@@ -36,18 +36,34 @@ func (in *Input) applyPatches(c coreconfig.Provider) (coreconfig.Provider, error
 			err = cmp.Or(in.checkKindsSupported(c), in.checkProtectedFields(c))
 		}
 		if err != nil {
-			return nil, &PatchError{Name: p.Name, Problem: describePatchError(err, loaded.text)}
+			return nil, &PatchError{Name: p.Name, Problem: describePatchError(err, loaded.text), Protected: errors.As(err, new(protectedError))}
 		}
 	}
 	if err := validate(c); err != nil {
-		return nil, in.findInvalidPatch(original, err)
+		return nil, in.explainInvalid(original, c, err)
 	}
 	return c, nil
 }
 
+// explainInvalid returns the error for an invalid configuration. The generated configuration may be invalid without a patch, such as
+// one that sets the node mask of a small pod network.
+func (in *Input) explainInvalid(generated, patched coreconfig.Provider, invalid error) error {
+	switch own := validate(generated); {
+	case own == nil || !strings.Contains(invalid.Error(), own.Error()):
+		return in.findInvalidPatch(generated, invalid, cmp.Or(ownedSettingHint(invalid), formHint(generated, patched)))
+	case strings.Contains(own.Error(), "pod subnets"):
+		return &FieldError{
+			Field: "network.podCIDRs", Value: strings.Join(in.Network.PodCIDRs, ", "), Incomplete: true, Problem: own.Error() + ". Use a larger " +
+				"network, or set nodeCIDRMaskSizeIPv4 or nodeCIDRMaskSizeIPv6 in a KubeNetworkConfig patch for all machines",
+		}
+	default:
+		return fmt.Errorf("cannot render the configuration of %q: %w", in.Hostname, own)
+	}
+}
+
 // findInvalidPatch returns an error that names the patch that made the configuration invalid, which is the last patch with a valid input.
 // It applies the patches again, because keeping every intermediate configuration would multiply the memory of each render.
-func (in *Input) findInvalidPatch(c coreconfig.Provider, invalid error) error {
+func (in *Input) findInvalidPatch(c coreconfig.Provider, invalid error, hint string) error {
 	culprit := 0
 	for i, p := range in.Patches[:len(in.Patches)-1] {
 		loaded, err := loadPatch(p)
@@ -66,7 +82,7 @@ func (in *Input) findInvalidPatch(c coreconfig.Provider, invalid error) error {
 		loaded, _ := loadPatch(p) // The caller has loaded every patch.
 		contents = append(append(contents, "\n---\n"...), loaded.text...)
 	}
-	why := describePatchError(invalid, contents)
+	why := withHint(describePatchError(invalid, contents), hint)
 	return &PatchError{Name: in.Patches[culprit].Name, Problem: "Talos rejects the patched configuration: " + why}
 }
 
@@ -93,6 +109,9 @@ func loadPatch(p Patch) (loadedPatch, error) {
 	if err != nil {
 		return malformed(err.Error())
 	}
+	if bytes.HasPrefix(bytes.TrimSpace(p.Data), []byte("@")) {
+		return malformed("it names a file, and files are not read. Paste the content, or put it into a ConfigMap and use configMapKeyRef")
+	}
 	if p.Vars != nil {
 		if p.Data, err = substitute(p); err != nil {
 			return loadedPatch{}, err
@@ -101,7 +120,7 @@ func loadPatch(p Patch) (loadedPatch, error) {
 		return loadPatch(p)
 	}
 	if l.patch, err = configpatcher.LoadPatch(p.Data); err != nil {
-		return malformed(describePatchError(err, p.Data))
+		return malformed(cmp.Or(syntaxProblem(p.Data), describePatchError(err, p.Data)))
 	}
 	if _, ok := l.patch.(configpatcher.StrategicMergePatch); ok {
 		return l, nil
@@ -220,7 +239,7 @@ func describePatchError(err error, data []byte) string {
 		return "Talos does not recognize " + keyNames(keys)
 	}
 	if !isYAML(data) {
-		return "it is not valid YAML or JSON" + lineSuffix(err)
+		return withHint("it is not valid YAML or JSON"+lineSuffix(err), yamlHint(data))
 	}
 	if len(err.Error()) > maxProblem {
 		return fmt.Sprintf("the error is longer than %d KiB and is not shown", maxProblem>>10)

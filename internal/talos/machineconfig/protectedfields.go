@@ -23,6 +23,9 @@ type protectedField struct {
 	changed bool
 }
 
+// A protectedError reports the change of a protectedField.
+type protectedError struct{ error }
+
 // checkProtectedFields returns an error if a patch changed a value that comes from the spec or from the cluster secrets. After such a
 // change, the provider would misidentify the machine or lose access to it.
 func (in *Input) checkProtectedFields(c coreconfig.Provider) error {
@@ -54,7 +57,7 @@ func (in *Input) checkProtectedFields(c coreconfig.Provider) error {
 	}
 	for _, f := range fixed {
 		if f.changed {
-			return f.error(all)
+			return protectedError{f.error(all)}
 		}
 	}
 	return in.checkWorkerSecrets(all)

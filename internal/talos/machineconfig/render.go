@@ -33,12 +33,9 @@ func Render(in Input) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := validate(generated); err != nil {
-		return nil, fmt.Errorf("cannot render the configuration of %q: %w", in.Hostname, err)
-	}
 	patched, err := in.applyPatches(generated)
 	if err != nil {
-		return nil, err
+		return nil, in.withSubstituteHint(err)
 	}
 	if err := cmp.Or(in.checkFirewall(patched), in.checkEtcdArgs(patched)); err != nil {
 		return nil, err

@@ -22,7 +22,8 @@ const (
 var (
 	variableName = regexp.MustCompile(`^[A-Za-z_][0-9A-Za-z_]{0,62}$`)
 	// reference matches an escaped reference, a reference, or the start of an incomplete one.
-	reference = regexp.MustCompile(`\$\$\{|\$\{(?:[A-Za-z_][0-9A-Za-z_]{0,62}\})?`)
+	reference   = regexp.MustCompile(`\$\$\{|\$\{(?:[A-Za-z_][0-9A-Za-z_]{0,62}\})?`)
+	yamlBoolean = regexp.MustCompile(`^(?i:y|n|yes|no|on|off)$`)
 	// typedValue matches the values that become a number or a boolean if they replace a whole unquoted scalar.
 	typedValue = regexp.MustCompile(`^(true|false|0|-?[1-9][0-9]{0,17})$`)
 )
@@ -71,7 +72,7 @@ func substitute(p Patch) ([]byte, error) {
 			return bytes.Join(documents, []byte("---\n")), nil
 		}
 		if err != nil {
-			return nil, s.fail("it is not valid YAML or JSON" + lineSuffix(err) + ". A variable between brackets or braces needs quotes")
+			return nil, s.fail(withHint("it is not valid YAML or JSON"+lineSuffix(err), yamlHint(p.Data)))
 		}
 		if err := s.replaceIn(&document); err != nil {
 			return nil, err
@@ -148,7 +149,9 @@ func (s *substitution) resolve(match string, line int) (string, *PatchError) {
 		return "", s.fail(fmt.Sprintf("line %d has a ${ that does not start a variable. For a literal ${, write $${", line))
 	case !defined:
 		err := s.fail(fmt.Sprintf("line %d uses the undefined variable %q. Define it in vars", line, name))
-		err.Variable = name
+		if err.Variable = name; yamlBoolean.MatchString(name) {
+			err.Problem += ", and quote its name, which YAML otherwise reads as a boolean"
+		}
 		return "", err
 	case CheckVariable(name, value) != nil:
 		return "", s.fail(fmt.Sprintf("variable %q is invalid: %s", name, CheckVariable(name, value)))

@@ -106,6 +106,16 @@ var imageStories = []story{
 		},
 	},
 	{
+		name: "NetworkChange", begin: booted("", talos.Image{}, setPatch("cluster: {network: {dnsDomain: example.org}}")), told: configOf("w-1"),
+		ends: applied("w-1"),
+		ways: []follow{
+			{words: "Restore the previous value", do: setPatch("")},
+			{words: "annotate the TalosCluster with " + v1alpha1.AnnotationAllowNetworkChange, do: func(w *world, _ string) {
+				w.editCluster(func(c *v1alpha1.TalosCluster) { c.Annotations[v1alpha1.AnnotationAllowNetworkChange] = "true" })
+			}},
+		},
+	},
+	{
 		name: "UnknownSigner", begin: booted(schematicA, talos.Image{SecureBoot: true}, upgradeTalos), told: configOf("w-1"),
 		ways: []follow{
 			{
@@ -260,4 +270,13 @@ var installedStories = []story{
 			{words: "Resumes automatically after the upgrade that ConfigApplied describes", do: func(w *world, _ string) { w.pause("") }},
 		},
 	},
+}
+
+func TestWarningInStatus(t *testing.T) {
+	w := newWorld(t)
+	booted("", talos.Image{}, setPatch(`machine: {nodeLabels: {node-role.kubernetes.io/db: ""}}`), awaitPatch("kubernetes.io/db"))(w)
+	warnings := func(w *world) string { return strings.Join(w.machine("w-1").Status.AtProvider.Config.Warnings, "") }
+	w.await("w-1 has the warning", func(w *world) bool { return strings.HasPrefix(warnings(w), "WorkerNodeMetadata: ") })
+	setPatch("")(w, "")
+	w.await("the warning is gone", func(w *world) bool { return warnings(w) == "" })
 }

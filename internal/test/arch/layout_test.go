@@ -85,6 +85,7 @@ var layout = map[string]layer{
 			"internal/decide/step",
 		},
 	},
+	"internal/decide/rules":   {imports: []string{"internal/compat", "internal/decide/facts", "internal/decide/installer", "internal/decide/upgrade"}},
 	"internal/decide/link":    {imports: []string{"internal/decide/facts"}},
 	"internal/decide/install": {imports: []string{"internal/decide/etcd", "internal/decide/facts"}},
 	"internal/decide/upgrade": {
@@ -144,7 +145,7 @@ var layout = map[string]layer{
 	"internal/compat":   {never: both(noKubernetes, both(noTalosAPI, noGRPC))},
 	"internal/spec": {
 		imports: []string{
-			"apis/topology/v1alpha1", "internal/compat", "internal/decide/installer",
+			"apis/topology/v1alpha1", "internal/compat", "internal/decide/installer", "internal/decide/rules",
 			"apis/v1alpha1", "internal/decide/step", "internal/imagefactory", "internal/schedule", "internal/talos/address",
 			"internal/talos/machineconfig",
 		},
@@ -167,7 +168,7 @@ var layout = map[string]layer{
 	"internal/version":         {},
 	"internal/validation": {
 		imports: []string{
-			"internal/decide/installer",
+			"internal/decide/installer", "internal/decide/rules",
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/machineclass", "internal/spec",
 			"internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster",
 		},
@@ -260,7 +261,7 @@ var layout = map[string]layer{
 	"internal/kube/optimistic": {never: noTalosAPI},
 	"internal/survey/drift": {
 		imports: []string{
-			"internal/decide/installer",
+			"internal/decide/installer", "internal/decide/rules",
 			"apis/reasons", "apis/v1alpha1", "internal/connect", "internal/decide/configure", "internal/decide/facts", "internal/decide/upgrade",
 			"internal/decide/link", "internal/decide/volume", "internal/eviction", "internal/spec", "internal/survey", "internal/talos",
 			"internal/talos/address", "internal/talos/machineconfig",
@@ -418,7 +419,7 @@ var layout = map[string]layer{
 			"internal/decide/operation", "internal/decide/step", "internal/decide/volume", "internal/eviction",
 			"internal/ichorctl/adopt", "internal/ichorctl/preview", "internal/ichorctl/scaffold", "internal/ichorctl/support",
 			"internal/ichorctl/ui", "internal/ichorctl/view", "internal/kube/optimistic", "internal/spec", "internal/survey",
-			"internal/talos", "internal/talos/address", "internal/topology/roster", "internal/version",
+			"internal/talos", "internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster", "internal/version",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -497,7 +498,7 @@ var layout = map[string]layer{
 	"internal/test/arch":     {},
 	"hack/release":           {imports: []string{"internal/flags", "internal/xpkg"}},
 	"hack/xrd":               {imports: []string{"apis/topology/v1alpha1"}},
-	"hack/reference":         {imports: []string{"internal/ichorctl"}},
+	"hack/reference":         {imports: []string{"internal/decide/rules", "internal/ichorctl", "internal/talos/machineconfig"}},
 	"hack/links":             {},
 	"internal/test/misuse":   {},
 	"internal/test/advice":   {},

@@ -1,0 +1,27 @@
+package facts
+
+import "net/netip"
+
+// Settings are the values of a machine configuration that the validation rules read. Both configuration forms give the same result.
+type Settings struct {
+	PodCIDRs, ServiceCIDRs []netip.Prefix
+	DNSDomain              string
+	// KubePrismPort is 0 if KubePrism is disabled.
+	KubePrismPort int
+	// Hostname is empty if DHCP, the platform or Talos sets it.
+	Hostname string
+	Network  Network
+	// Labels has the keys of the labels that the machine sets on its own Node. HasTaints is true if it also sets taints.
+	Labels    []string
+	HasTaints bool
+	// Partitions lists the system volumes that have their own partition instead of a directory on EPHEMERAL.
+	Partitions []string
+	// ExperimentalEtcdArgs are the etcd flags that etcd 3.7 does not have.
+	ExperimentalEtcdArgs []string
+}
+
+// A Reference is a text in a patch that looks like a variable, and has reached the configuration unchanged.
+type Reference struct {
+	// Patch is the field of the patch. Text is the reference, such as ${link}, and Name is the variable in it.
+	Patch, Text, Name string
+}

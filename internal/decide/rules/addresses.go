@@ -1,0 +1,133 @@
+package rules
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+)
+
+// peers indexes the machines of a cluster by the values that must be unique.
+type peers struct {
+	byHostname map[string][]string
+	byAddress  map[netip.Addr][]string
+	virtualIPs map[netip.Addr]bool
+}
+
+func newPeers() *peers {
+	return &peers{byHostname: map[string][]string{}, byAddress: map[netip.Addr][]string{}, virtualIPs: map[netip.Addr]bool{}}
+}
+
+func (p *peers) add(m *Machine) {
+	for _, ip := range m.Network.VirtualIPs() {
+		p.virtualIPs[ip] = true
+	}
+	if m.IsSample {
+		return
+	}
+	if label := firstLabel(m.Hostname); label != "" && m.IsApproved {
+		p.byHostname[label] = append(p.byHostname[label], m.Name)
+	}
+	for _, ip := range staticAddresses(m.Network) {
+		p.byAddress[ip] = append(p.byAddress[ip], m.Name)
+	}
+}
+
+// other returns a name that is not that of the machine, or an empty string.
+func (c Change) other(names []string) string {
+	if i := slices.IndexFunc(names, func(name string) bool { return name != c.Name }); i >= 0 && !c.IsSample {
+		return names[i]
+	}
+	return ""
+}
+
+func firstLabel(hostname string) string {
+	label, _, _ := strings.Cut(hostname, ".")
+	return label
+}
+
+// staticAddresses omits links without a physical network, on which several machines may have one address.
+func staticAddresses(n facts.Network) []netip.Addr {
+	var all []netip.Addr
+	for _, l := range n.Links {
+		if l.Name != "lo" && (!l.IsCreated || len(l.Parents) > 0) {
+			all = append(all, l.Addresses...)
+		}
+	}
+	return all
+}
+
+func hasDHCP(n facts.Network) bool {
+	return slices.ContainsFunc(n.Links, func(l facts.LinkSpec) bool { return l.HasDHCP })
+}
+
+func addressInClusterNetwork(c Change) string {
+	for _, n := range []struct {
+		field string
+		cidrs []netip.Prefix
+	}{{"network.podCIDRs", c.PodCIDRs}, {"network.serviceCIDRs", c.ServiceCIDRs}} {
+		if i := slices.IndexFunc(n.cidrs, func(p netip.Prefix) bool { return p.Contains(c.Address) }); i >= 0 {
+			return fmt.Sprintf("The address %s is inside the cluster network %s, so Talos does not use it for the Node. Use another "+
+				"address, or set %s of a new cluster to a free range", c.Address, n.cidrs[i], n.field)
+		}
+	}
+	return ""
+}
+
+func addressIsVirtualIP(c Change) string {
+	if !c.peers.virtualIPs[c.Address] {
+		return ""
+	}
+	return fmt.Sprintf("The address %s is the virtual IP, which exists only after the bootstrap and moves between control planes. Set "+
+		"address to the own address of the machine", c.Address)
+}
+
+func duplicateHostname(c Change) string {
+	other := c.other(c.peers.byHostname[firstLabel(c.Hostname)])
+	if other == "" || !c.IsApproved {
+		return ""
+	}
+	return fmt.Sprintf("The hostname starts with %q, like that of %s. The machines would share one Node and one etcd member name. Set "+
+		"another hostname", firstLabel(c.Hostname), other)
+}
+
+func noAddress(c Change) string {
+	if n := c.Network; c.IsPartial || n.HasDefaultDHCP || hasDHCP(n) || len(staticAddresses(n)) > 0 {
+		return ""
+	}
+	return "A link document turns off the default DHCP client, and no link has an address. Add a DHCPv4Config or a static address, unless " +
+		"the platform supplies the address"
+}
+
+func otherStaticAddress(c Change) string {
+	static := staticAddresses(c.Network)
+	if !c.Address.IsValid() || c.IsPartial || len(static) == 0 || hasDHCP(c.Network) || slices.Contains(static, c.Address) {
+		return ""
+	}
+	// With machine.network.interfaces, other links keep DHCP. A static address is then suspect only in the subnet of the address.
+	subnet, _ := c.Address.Prefix(min(c.Address.BitLen()-8, 64)) // The length is always valid.
+	if c.Network.HasDefaultDHCP && !slices.ContainsFunc(static, subnet.Contains) {
+		return ""
+	}
+	return fmt.Sprintf("The address %s is none of the static addresses %v, so the machine may become unreachable. Correct address or the "+
+		"patch, unless the address is translated", c.Address, static)
+}
+
+func sharedStaticAddress(c Change) string {
+	for _, ip := range staticAddresses(c.Network) {
+		if other := c.other(c.peers.byAddress[ip]); other != "" {
+			return fmt.Sprintf("The static address %s is also that of %s. Use ${address} with substitute: true, or one patch per machine",
+				ip, other)
+		}
+	}
+	return ""
+}
+
+func workerVirtualIP(c Change) string {
+	if !c.IsWorker || len(c.Network.VirtualIPs()) == 0 {
+		return ""
+	}
+	return "A worker cannot announce a virtual IP, because the election needs etcd. Give the patch scope: ControlPlane"
+}

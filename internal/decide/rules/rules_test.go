@@ -1,0 +1,97 @@
+package rules
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+)
+
+var own, second = netip.MustParseAddr("192.0.2.11"), netip.MustParseAddr("192.0.2.12")
+
+func plain(name string, address netip.Addr) Machine {
+	return Machine{Name: name, IsApproved: true, Address: address, TalosVersion: "v1.13.9", Variables: []string{"link"}, Settings: facts.Settings{
+		ServiceCIDRs: []netip.Prefix{netip.MustParsePrefix("10.96.0.0/12")}, KubePrismPort: 7445, Hostname: name,
+		Network: facts.Network{HasDefaultDHCP: true},
+	}}
+}
+
+func static(addresses ...netip.Addr) facts.Network {
+	return facts.Network{Links: []facts.LinkSpec{{Name: "eth0", Addresses: addresses}}}
+}
+
+func refers(text, name string) func(*Change) {
+	return func(c *Change) { c.References = []facts.Reference{{Patch: "the patch", Text: text, Name: name}} }
+}
+
+func TestRules(t *testing.T) {
+	inside, elsewhere := netip.MustParseAddr("10.100.0.1"), netip.MustParseAddr("198.51.100.1")
+	virtual := func(ip netip.Addr) []facts.LinkSpec { return []facts.LinkSpec{{Name: "eth0", VirtualIP: ip}} }
+	covered := map[string]bool{}
+	for name, tc := range map[string]struct {
+		change func(*Change)
+		// want lists the rule and the result of each finding for the changed machine.
+		want string
+	}{
+		"Nothing":             {func(*Change) {}, ""},
+		"Domain":              {func(c *Change) { c.DNSDomain = "example.org" }, "NetworkChange Refused"},
+		"DomainBeforeStart":   {func(c *Change) { c.DNSDomain, c.IsRunning = "example.org", false }, ""},
+		"DomainInRollout":     {func(c *Change) { c.DNSDomain, c.IsUncertain = "example.org", true }, "NetworkChange Warning"},
+		"DomainWithSecret":    {func(c *Change) { c.DNSDomain, c.Previous.IsPartial = "example.org", true }, "NetworkChange Warning"},
+		"DomainConfirmed":     {func(c *Change) { c.DNSDomain, c.AllowsNetworkChange = "example.org", true }, "NetworkChange Warning"},
+		"KubePrismOff":        {func(c *Change) { c.KubePrismPort = 0 }, "KubePrismChange Refused"},
+		"KubePrismOn":         {func(c *Change) { c.Previous.KubePrismPort = 0 }, ""},
+		"Literal":             {refers("${link}", "link"), "MissingSubstitute Refused"},
+		"Undefined":           {refers("${GATEWAY}", "GATEWAY"), "UnknownVariable Warning"},
+		"OtherSyntax":         {refers("$link", "link"), "UnknownVariable Warning"},
+		"Dollar":              {refers("$HOME", "HOME"), ""},
+		"Inside":              {func(c *Change) { c.Address = inside }, "AddressInClusterNetwork Refused"},
+		"InsideAsBefore":      {func(c *Change) { c.Address, c.Previous.Address = inside, inside }, "AddressInClusterNetwork Warning"},
+		"InsideImported":      {func(c *Change) { c.Address, c.Previous, c.IsUncertain = inside, nil, true }, "AddressInClusterNetwork Warning"},
+		"VirtualIP":           {func(c *Change) { c.Network.Links = virtual(own) }, "AddressIsVirtualIP Refused"},
+		"WorkerVirtualIP":     {func(c *Change) { c.Network.Links, c.IsWorker = virtual(elsewhere), true }, "WorkerVirtualIP Warning"},
+		"SameLabel":           {func(c *Change) { c.Hostname, c.Previous = "b.example.org", nil }, "DuplicateHostname Refused"},
+		"Spare":               {func(c *Change) { c.Hostname, c.Previous, c.IsApproved = "b", nil, false }, ""},
+		"InsideWithSecret":    {func(c *Change) { c.Address, c.IsPartial = inside, true }, "AddressInClusterNetwork Warning"},
+		"TaintAtRegistration": {func(c *Change) { c.IsWorker, c.HasTaints, c.TalosVersion, c.Previous = true, true, "v1.14.1", nil }, ""},
+		"Sample":              {func(c *Change) { c.Hostname, c.IsSample = "b", true }, ""},
+		"Renamed":             {func(c *Change) { c.Hostname = "" }, "HostnameChange Warning"},
+		"Partition":           {func(c *Change) { c.Previous.Partitions = []string{"LOG"} }, "PartitionChange Blocked"},
+		"SamePartition":       {func(c *Change) { c.Partitions, c.Previous.Partitions = []string{"LOG"}, []string{"LOG"} }, ""},
+		"EtcdFlag":            {func(c *Change) { c.ExperimentalEtcdArgs, c.TalosVersion = []string{"x"}, "v1.14.1" }, "ExperimentalEtcdArgs Blocked"},
+		"Renumbered":          {func(c *Change) { c.Address, c.Network, c.Previous.Network = elsewhere, static(elsewhere), static(own) }, "AddressChange Warning"},
+		"RenumberedInSteps": {func(c *Change) {
+			c.Address, c.Network, c.Previous.Network = elsewhere, static(elsewhere), static(own, elsewhere)
+		}, ""},
+		"OnlyMTU":            {func(c *Change) { c.Network = static() }, "NoAddress Warning"},
+		"OtherAddress":       {func(c *Change) { c.Network = static(elsewhere) }, "OtherStaticAddress Warning"},
+		"SecondLink":         {func(c *Change) { c.Network.Links = static(elsewhere).Links }, ""},
+		"AddressOfThePeer":   {func(c *Change) { c.Network = static(own, second) }, "SharedStaticAddress Warning"},
+		"Label":              {func(c *Change) { c.IsWorker, c.RestrictedLabels = true, []string{"k8s.io/a"} }, "WorkerNodeMetadata Warning"},
+		"Taint":              {func(c *Change) { c.IsWorker, c.HasTaints = true, true }, "WorkerNodeMetadata Warning"},
+		"ControlPlaneTaint":  {func(c *Change) { c.HasTaints = true }, ""},
+		"Disk":               {func(c *Change) { c.PatchedDisk = "/dev/sdb" }, "PatchedInstallDisk Warning"},
+		"Image":              {func(c *Change) { c.PatchesImage = true }, "PatchedInstaller Warning"},
+		"InvalidWithSecrets": {func(c *Change) { c.Settings, c.Invalid, c.IsPartial = facts.Settings{}, "typo", true }, "InvalidWithoutPatch Warning"},
+	} {
+		c, peer := Change{Machine: plain("a", own), Previous: new(plain("a", own)), IsRunning: true}, Change{Machine: plain("b", second)}
+		peer.Network = static(second)
+		tc.change(&c)
+		var got []string
+		for _, f := range Check(c, peer) {
+			if covered[f.Rule] = true; f.Machine == c.Name {
+				got = append(got, fmt.Sprint(f.Rule, " ", f.Result))
+			}
+		}
+		if strings.Join(got, ", ") != tc.want {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+	}
+	for _, r := range Table {
+		if !covered[r.Name] {
+			t.Errorf("no case has the rule %s", r.Name)
+		}
+	}
+}

@@ -1,0 +1,81 @@
+package rules
+
+// Table has all rules. To add one, add a row here and a case to TestRules, and run make generate.
+var Table = []Rule{
+	{
+		Name: "NetworkChange", Result: Refused, IsTransition: true, check: networkChange,
+		Summary: "The pod network, the Service network or the DNS domain of a running machine changes, in `network` or in a patch.",
+	},
+	{
+		Name: "KubePrismChange", Result: Refused, IsTransition: true, check: kubePrismChange,
+		Summary: "KubePrism is disabled on a running machine, or gets another port.",
+	},
+	{
+		Name: "MissingSubstitute", Result: Refused, check: missingSubstitute,
+		Summary: "A patch without `substitute: true` has `${name}` for a defined variable. Embedded files and manifests are exempt.",
+	},
+	{
+		Name: "AddressInClusterNetwork", Result: Refused, check: addressInClusterNetwork, needsAllPatches: true,
+		Summary: "`address` is inside the pod network or the Service network.",
+	},
+	{
+		Name: "AddressIsVirtualIP", Result: Refused, check: addressIsVirtualIP,
+		Summary: "`address` is a virtual IP of the cluster.",
+	},
+	{
+		Name: "DuplicateHostname", Result: Refused, check: duplicateHostname,
+		Summary: "The hostnames of two approved machines have the same first label.",
+	},
+	{
+		Name: "PartitionChange", Result: Blocked, IsTransition: true, check: partitionChange,
+		Summary: "The volume ETCD, CRI, KUBELET or LOG gets or loses its own partition.",
+	},
+	{
+		Name: "ExperimentalEtcdArgs", Result: Blocked, IsTransition: true, check: experimentalEtcdArgs,
+		Summary: "A control plane with an experimental etcd flag is upgraded to a Talos version with another etcd minor version.",
+	},
+	{
+		Name: "HostnameChange", Result: Warning, IsTransition: true, check: hostnameChange,
+		Summary: "A running machine gets another hostname.",
+	},
+	{
+		Name: "AddressChange", Result: Warning, IsTransition: true, check: addressChange,
+		Summary: "`address` and the static address of a running machine change in one edit.",
+	},
+	{
+		Name: "NoAddress", Result: Warning, check: noAddress,
+		Summary: "A link document turns off the default DHCP client, and no link has DHCP or an address.",
+	},
+	{
+		Name: "OtherStaticAddress", Result: Warning, check: otherStaticAddress,
+		Summary: "The machine has static addresses, but `address` is none of them.",
+	},
+	{
+		Name: "SharedStaticAddress", Result: Warning, check: sharedStaticAddress,
+		Summary: "Two machines have the same static address on a link to a physical network.",
+	},
+	{
+		Name: "WorkerVirtualIP", Result: Warning, check: workerVirtualIP,
+		Summary: "A worker has a virtual IP.",
+	},
+	{
+		Name: "UnknownVariable", Result: Warning, check: unknownVariable,
+		Summary: "A patch has `$name` or `{{ .name }}` for a defined variable, or `${name}` for an undefined one without `substitute: true`.",
+	},
+	{
+		Name: "WorkerNodeMetadata", Result: Warning, check: workerNodeMetadata,
+		Summary: "A patch gives a worker a taint, or a label that a kubelet may not set.",
+	},
+	{
+		Name: "PatchedInstallDisk", Result: Warning, check: patchedInstallDisk,
+		Summary: "A patch overrides the install disk.",
+	},
+	{
+		Name: "PatchedInstaller", Result: Warning, check: patchedInstaller,
+		Summary: "A patch sets the installer image.",
+	},
+	{
+		Name: "InvalidWithoutPatch", Result: Warning, check: invalidWithoutPatch,
+		Summary: "The configuration is invalid without a patch that could not be read.",
+	},
+}

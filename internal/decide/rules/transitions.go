@@ -1,0 +1,70 @@
+package rules
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/maesh/provider-ichor/internal/decide/upgrade"
+)
+
+const confirmNetworkChange = `To change it anyway, annotate the TalosCluster with ichor.maesh.dev/allow-network-change: "true"`
+
+func networkChange(c Change) string {
+	for _, f := range []struct{ name, was, is string }{
+		{"pod network", fmt.Sprint(c.Previous.PodCIDRs), fmt.Sprint(c.PodCIDRs)},
+		{"Service network", fmt.Sprint(c.Previous.ServiceCIDRs), fmt.Sprint(c.ServiceCIDRs)},
+		{"DNS domain", c.Previous.DNSDomain, c.DNSDomain},
+	} {
+		// A worker does not allocate pod addresses, so its configuration may have lacked the pod network.
+		if f.was != f.is && (!c.IsWorker || f.name != "pod network") {
+			return fmt.Sprintf("You cannot change the %s of a running cluster from %s to %s, because existing Nodes, pods and Services keep "+
+				"it. Restore the previous value, with a patch if network is already stored. %s", f.name, f.was, f.is, confirmNetworkChange)
+		}
+	}
+	return ""
+}
+
+func kubePrismChange(c Change) string {
+	if was := c.Previous.KubePrismPort; was == 0 || was == c.KubePrismPort {
+		return ""
+	}
+	return fmt.Sprintf("You cannot change or disable KubePrism in a running cluster, because kube-proxy and the CNI keep using port %d. "+
+		"Restore it in the patch. %s", c.Previous.KubePrismPort, confirmNetworkChange)
+}
+
+func partitionChange(c Change) string {
+	for _, name := range slices.Concat(c.Partitions, c.Previous.Partitions) {
+		if slices.Contains(c.Partitions, name) != slices.Contains(c.Previous.Partitions, name) {
+			return fmt.Sprintf("Talos cannot move the existing volume %s to or from its own partition. Restore its VolumeConfig, or remove "+
+				"the machine and add it again", name)
+		}
+	}
+	return ""
+}
+
+func experimentalEtcdArgs(c Change) string {
+	args := slices.Concat(c.Previous.ExperimentalEtcdArgs, c.ExperimentalEtcdArgs)
+	if err := upgrade.CheckEtcdArgs(c.Previous.TalosVersion, c.TalosVersion, args); err != nil && !c.IsWorker {
+		return "The upgrade stops, because " + err.Error()
+	}
+	return ""
+}
+
+func hostnameChange(c Change) string {
+	if c.IsSample || c.Hostname == c.Previous.Hostname {
+		return ""
+	}
+	return fmt.Sprintf("The hostname changes from %s. The kubelet then registers a new Node, and the old Node remains with its pods and "+
+		"local volumes. Restore hostname, or remove the machine and add it again with the new name",
+		cmp.Or(c.Previous.Hostname, "that of the platform"))
+}
+
+func addressChange(c Change) string {
+	has := staticAddresses(c.Previous.Network)
+	if c.Previous.Address == c.Address || slices.Contains(has, c.Address) || !slices.Contains(staticAddresses(c.Network), c.Address) {
+		return ""
+	}
+	return fmt.Sprintf("The machine becomes unreachable, because the provider connects to %s before the machine has that address. First "+
+		"give it both addresses in a patch. Then change address, and finally remove the old one", c.Address)
+}
