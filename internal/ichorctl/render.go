@@ -1,0 +1,141 @@
+package ichorctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/maesh/provider-ichor/internal/ichorctl/adopt"
+	"github.com/maesh/provider-ichor/internal/ichorctl/preview"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+)
+
+// renderedCertificateTTL is the lifetime of the client certificate in a rendered talosconfig.
+const renderedCertificateTTL = 365 * 24 * time.Hour
+
+type renderFlags struct {
+	files            []string
+	secrets, dir     string
+	generatesSecrets bool
+}
+
+func (c *Call) newRenderCommand() *cobra.Command {
+	var f renderFlags
+	cmd := &cobra.Command{
+		Use:   "render -f FILE [cluster]",
+		Short: "Print or write the configuration of each machine",
+		Long: "Print or write the Talos configuration of each listed machine, without a management cluster.\n\n" +
+			"The command accepts the same files as diff, and assumes machines that boot a stock Talos medium for metal. It skips machines\n" +
+			"from a class or an inventory.\n\n" +
+			"Without --secrets, the output has placeholders instead of keys, passwords and environment variables, and lacks the patches\n" +
+			"in Secrets. Arguments, embedded files and manifests are printed unless they contain a private key.\n\n" +
+			"With --secrets, the command writes one file per machine and a talosconfig that is valid for one year. The files have mode\n" +
+			"0600, and existing files are never overwritten. All ConfigMaps and Secrets with patches must be in the input.",
+		Example: fmt.Sprintf("  %[1]s render -f prod.yaml\n  %[1]s render -f prod.yaml --secrets secrets.yaml --generate-secrets -o prod/", c.Name),
+		Args:    cobra.MaximumNArgs(1),
+		RunE:    func(cmd *cobra.Command, args []string) error { return c.render(cmd.Context(), f, args) },
+	}
+	cmd.Flags().StringSliceVarP(&f.files, "filename", "f", nil, "YAML or JSON files, or directories; use - for standard input")
+	cmd.Flags().StringVar(&f.secrets, "secrets", "", "File with a secrets bundle, in the format of talosctl gen secrets")
+	cmd.Flags().BoolVar(&f.generatesSecrets, "generate-secrets", false, "Create the file of --secrets with a new bundle")
+	cmd.Flags().StringVarP(&f.dir, "output", "o", "", "Directory for the files; required with --secrets")
+	return cmd
+}
+
+func (f renderFlags) check() error {
+	switch {
+	case len(f.files) == 0:
+		return errors.New("specify the manifests with -f")
+	case f.secrets == "" && f.generatesSecrets:
+		return errors.New("specify the file for the new bundle with --secrets")
+	case f.secrets != "" && f.dir == "":
+		return errors.New("specify a directory with -o, because the configurations contain the keys of the cluster")
+	}
+	return nil
+}
+
+func (c *Call) render(ctx context.Context, f renderFlags, only []string) error {
+	if err := f.check(); err != nil {
+		return err
+	}
+	files, key, err := c.loadOneCluster(ctx, f, only)
+	if err != nil {
+		return err
+	}
+	bundle, err := f.bundle(files.FormVersion(key))
+	if err != nil {
+		return err
+	}
+	r, err := files.Render(ctx, key, bundle)
+	if err != nil {
+		return err
+	}
+	for _, warning := range r.Warnings {
+		fmt.Fprintln(c.Err, "warning:", warning)
+	}
+	var out []adopt.File
+	for _, m := range r.Machines {
+		out = append(out, adopt.File{Name: m.Name + ".yaml", Data: append([]byte("# "+m.Name+"\n"), m.Data...)})
+	}
+	if bundle == nil {
+		return c.writeFiles(f.dir, out)
+	}
+	talosconfig, err := bundle.Talosconfig(key.Name, r.Endpoints, renderedCertificateTTL, c.Clock.Now())
+	if err == nil && f.generatesSecrets {
+		err = c.writeBundle(f.secrets, bundle)
+	}
+	if err != nil {
+		return err
+	}
+	return c.writeFiles(f.dir, append(out, adopt.File{Name: "talosconfig", Data: talosconfig}))
+}
+
+// loadOneCluster loads the manifests and selects the cluster that only names, or else their only cluster.
+func (c *Call) loadOneCluster(ctx context.Context, f renderFlags, only []string) (*preview.Files, types.NamespacedName, error) {
+	ns, err := c.manifestNamespace()
+	if err != nil {
+		return nil, types.NamespacedName{}, err
+	}
+	files := &preview.Files{Namespace: ns, KeepsSecrets: f.secrets != ""}
+	if err := c.loadManifests(ctx, files, f.files); err != nil {
+		return nil, types.NamespacedName{}, err
+	}
+	keys := slices.DeleteFunc(preview.Clusters(files), func(key types.NamespacedName) bool {
+		return files.FormVersion(key) == "" || (len(only) > 0 && only[0] != key.Name && only[0] != key.String())
+	})
+	if len(keys) != 1 {
+		return nil, types.NamespacedName{}, fmt.Errorf("the files contain %d matching clusters. Specify the name of one TalosCluster, "+
+			"topology or claim in them", len(keys))
+	}
+	return files, keys[0], nil
+}
+
+// bundle returns the secrets bundle of the flags, or nil if they name none.
+func (f renderFlags) bundle(talosVersion string) (*machineconfig.Bundle, error) {
+	switch {
+	case f.secrets == "":
+		return nil, nil //nolint:nilnil // The configurations get placeholders.
+	case f.generatesSecrets:
+		return machineconfig.NewBundle(talosVersion)
+	}
+	data, err := os.ReadFile(f.secrets)
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the secrets bundle: %w. To create one, add --generate-secrets", err)
+	}
+	return machineconfig.ParseBundle(data)
+}
+
+func (c *Call) writeBundle(path string, bundle *machineconfig.Bundle) error {
+	data, err := bundle.Marshal()
+	if err != nil {
+		return err
+	}
+	return c.writeFiles(filepath.Dir(path), []adopt.File{{Name: filepath.Base(path), Data: data}})
+}
