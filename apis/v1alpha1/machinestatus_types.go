@@ -202,7 +202,7 @@ type MachineConfigObservation struct {
 	// Diff is the difference between the running and the desired configuration. Secrets are redacted.
 	// +optional
 	Diff string `json:"diff,omitempty"`
-	// Warnings lists the settings of a configured machine that are probably a mistake. Each starts with the name of a validation rule.
+	// Warnings lists the settings of the machine that are probably a mistake. Each starts with the name of a validation rule.
 	// +optional
 	// +listType=atomic
 	Warnings []string `json:"warnings,omitempty"`

@@ -891,9 +891,9 @@ spec:
                           measured from when the machine acquired the cluster lock.
                         type: string
                       warnings:
-                        description: Warnings lists the settings of a configured machine
-                          that are probably a mistake. Each starts with the name of
-                          a validation rule.
+                        description: Warnings lists the settings of the machine that
+                          are probably a mistake. Each starts with the name of a validation
+                          rule.
                         items:
                           type: string
                         type: array

@@ -113,7 +113,7 @@ func TestMachineRecreatedAfterRemoval(t *testing.T) {
 	old.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: x.Address}}
 	b.must(index.Add(old))
 	b.survey.Cache().UseNodes(func(types.NamespacedName) cache.Indexer { return index })
-	for _, isApproved := range []bool{false, true} { // The first pass writes the status, and sends nothing.
+	for _, isApproved := range []bool{false, true} { // The first reconcile writes the status, and sends nothing.
 		b.change("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Approved = isApproved })
 		b.pass("w-1")
 	}

@@ -44,15 +44,21 @@ func (s Subject) InstallDisk(config []byte) (*v1alpha1.InstallDiskObservation, e
 	return o, nil
 }
 
-// ObserveInstallDisk is like InstallDisk for the configuration that the machine would receive now. It returns nil if that is unknown.
-func (s Subject) ObserveInstallDisk(ctx context.Context) *v1alpha1.InstallDiskObservation {
+// ObserveFirstConfig returns the install disk and the warnings of the configuration that the machine would receive now. Both are nil if
+// that configuration is unknown.
+func (s Subject) ObserveFirstConfig(ctx context.Context) (disk *v1alpha1.InstallDiskObservation, warnings []string) {
 	medium, _ := s.Live.TalosVersion.Get()
-	config, err := s.Render(ctx, medium)
+	in, err := s.input(ctx, medium, nil)
 	if err != nil {
-		return nil
+		return nil, nil
 	}
-	o, _ := s.InstallDisk(config) // FirstConfig reports the error.
-	return o
+	config, err := s.render(in)
+	if err != nil {
+		return nil, nil
+	}
+	disk, _ = s.InstallDisk(config) // FirstConfig reports the errors.
+	warnings, _ = s.review(in, config, nil)
+	return disk, warnings
 }
 
 // checkStorage returns an error unless a first configuration selects one disk, and Talos can create its encrypted volumes.

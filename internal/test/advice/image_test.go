@@ -280,3 +280,15 @@ func TestWarningInStatus(t *testing.T) {
 	setPatch("")(w, "")
 	w.await("the warning is gone", func(w *world) bool { return warnings(w) == "" })
 }
+
+func TestWarningBeforeApproval(t *testing.T) {
+	w := newWorld(t)
+	w.grown(1, "cp-1")
+	w.declare(w.AddUnconfigured("w-1"), func(m *v1alpha1.TalosMachine) {
+		m.Spec.ForProvider.Approved = false
+		m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{{Inline: "{apiVersion: v1alpha1, kind: LinkConfig, name: eth0, up: true}"}}
+	})
+	w.await("w-1 has the warning", func(w *world) bool {
+		return strings.HasPrefix(strings.Join(w.machine("w-1").Status.AtProvider.Config.Warnings, ""), "NoAddress: ")
+	})
+}
