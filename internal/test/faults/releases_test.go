@@ -31,8 +31,8 @@ func TestKubernetesMinor(t *testing.T) {
 		o.Scale, o.SharedAPIServer = 5, false // A try must outlast the start of an API server.
 		o.Binaries.Releases, o.Binaries.ControllerManager = releases, filepath.Join(releases[from], "kube-controller-manager")
 	})
+	w.kubernetesVersion = from
 	w.declareCluster(declared)
-	w.declareKubernetes(from)
 	names := []string{"cp-1", "cp-2", "cp-3"}
 	for _, name := range names {
 		w.declare(name, v1alpha1.RoleControlPlane)
