@@ -103,7 +103,7 @@ func newWorld(t *testing.T, changes ...func(*simulator.Options)) *world {
 	unlimited.QPS = -1
 	w.Client = product.Client(t, unlimited)
 	o := product.Options(t, time.Second)
-	o.Wait = wait
+	o.Wait = time.Duration(float64(wait) * scale / options.Scale) // The provider derives the timeout of a try from it.
 	t.Cleanup(product.Start(ctx, t, product.Manager(t, api.RESTConfig()), o, nil))
 	return w
 }

@@ -28,7 +28,7 @@ func TestKubernetesMinor(t *testing.T) {
 	releases, err := talosimage.KubernetesReleases(t.Context(), os.Stderr, from, to)
 	must(t, err)
 	w := newWorld(t, func(o *simulator.Options) {
-		o.Scale, o.SharedAPIServer = 5, false // A try must outlast the start of an API server.
+		o.Scale, o.SharedAPIServer = 10, false // A try must outlast the start of an API server.
 		o.Binaries.Releases, o.Binaries.ControllerManager = releases, filepath.Join(releases[from], "kube-controller-manager")
 	})
 	w.kubernetesVersion = from
@@ -48,7 +48,7 @@ func TestKubernetesMinor(t *testing.T) {
 	must(t, lab.Poll(t.Context(), "the upgrade is complete", 15*time.Minute, 500*time.Millisecond, func(ctx context.Context) error {
 		c, err := w.cluster(ctx)
 		must(t, err)
-		if probe.RolledOut(c, corev1.ConditionFalse, reasons.RolloutStopped) == nil {
+		if probe.RolledOut(c, corev1.ConditionFalse, reasons.Reverted) == nil {
 			t.Fatal(c.GetCondition(v1alpha1.TypeRolledOut).Message)
 		}
 		must(t, probe.VersionSkew(ctx, kube, to))
