@@ -61,7 +61,17 @@ func TestExamplesHaveNoWarnings(t *testing.T) {
 		t.Fatalf("there are no examples: %v", err)
 	}
 	for _, file := range files {
-		if out := run(t, nil, "", "diff", "-f", file, "--against", os.DevNull); strings.Contains(out, "warning:") || refusedByRule.MatchString(out) {
+		if out := run(
+			t,
+			nil,
+			"",
+			"diff",
+			"-f",
+			file,
+			"--against",
+			os.DevNull,
+		); strings.Contains(out, "warning:") ||
+			refusedByRule.MatchString(out) {
 			t.Errorf("%s: %s", file, out)
 		}
 	}

@@ -38,9 +38,10 @@ func (c *Call) newRenderCommand() *cobra.Command {
 			"in Secrets. Arguments, embedded files and manifests are printed unless they contain a private key.\n\n" +
 			"With --secrets, the command writes one file per machine and a talosconfig that is valid for one year. The files have mode\n" +
 			"0600, and existing files are never overwritten. All ConfigMaps and Secrets with patches must be in the input.",
-		Example: fmt.Sprintf("  %[1]s render -f prod.yaml\n  %[1]s render -f prod.yaml --secrets secrets.yaml --generate-secrets -o prod/", c.Name),
-		Args:    cobra.MaximumNArgs(1),
-		RunE:    func(cmd *cobra.Command, args []string) error { return c.render(cmd.Context(), f, args) },
+		Example: fmt.Sprintf("  %[1]s render -f prod.yaml\n"+
+			"  %[1]s render -f prod.yaml --secrets secrets.yaml --generate-secrets -o prod/", c.Name),
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error { return c.render(cmd.Context(), f, args) },
 	}
 	cmd.Flags().StringSliceVarP(&f.files, "filename", "f", nil, "YAML or JSON files, or directories; use - for standard input")
 	cmd.Flags().StringVar(&f.secrets, "secrets", "", "File with a secrets bundle, in the format of talosctl gen secrets")

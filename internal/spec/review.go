@@ -33,7 +33,9 @@ func Describe(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, in machineconf
 
 // UsesAddress reports whether a patch depends on the address of its machine.
 func UsesAddress(patches []machineconfig.Patch) bool {
-	return slices.ContainsFunc(patches, func(p machineconfig.Patch) bool { return p.Vars != nil && bytes.Contains(p.Data, []byte("${address}")) })
+	return slices.ContainsFunc(patches, func(p machineconfig.Patch) bool {
+		return p.Vars != nil && bytes.Contains(p.Data, []byte("${address}"))
+	})
 }
 
 // Redescribe returns the description of machine m from that of a machine with the same patches, without rendering again.

@@ -71,5 +71,5 @@ func (r reference) isStock() bool { return r.repository == stockRepository }
 // isCustom reports whether the image is neither the stock installer nor from a factory.
 func (r reference) isCustom() bool { return r.repository != "" && r.name == "" }
 
-// WasUnrecognized reports whether earlier releases did not recognize a factory image, because its name has no platform or one with a hyphen.
+// WasUnrecognized reports whether earlier releases did not recognize a factory image, whose platform is missing or has a hyphen.
 func WasUnrecognized(image string) bool { return parse(image).wasUnrecognized }

@@ -12,10 +12,17 @@ import (
 var own, second = netip.MustParseAddr("192.0.2.11"), netip.MustParseAddr("192.0.2.12")
 
 func plain(name string, address netip.Addr) Machine {
-	return Machine{Name: name, IsApproved: true, Address: address, TalosVersion: "v1.13.9", Variables: []string{"link"}, Settings: facts.Settings{
-		ServiceCIDRs: []netip.Prefix{netip.MustParsePrefix("10.96.0.0/12")}, KubePrismPort: 7445, Hostname: name,
-		Network: facts.Network{HasDefaultDHCP: true},
-	}}
+	return Machine{
+		Name:         name,
+		IsApproved:   true,
+		Address:      address,
+		TalosVersion: "v1.13.9",
+		Variables:    []string{"link"},
+		Settings: facts.Settings{
+			ServiceCIDRs: []netip.Prefix{netip.MustParsePrefix("10.96.0.0/12")}, KubePrismPort: 7445, Hostname: name,
+			Network: facts.Network{HasDefaultDHCP: true},
+		},
+	}
 }
 
 func static(addresses ...netip.Addr) facts.Network {

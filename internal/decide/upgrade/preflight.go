@@ -50,8 +50,8 @@ func PreflightFor(f facts.Cluster, m facts.Machine, desired Versions, changesSch
 	if talos {
 		p.etcdErr = compat.CheckEtcdStep(members, desired.Talos)
 	}
-	if m.IsApprovedControlPlane() && compat.Newer(desired.Talos, m.LastVersion) && !slices.Contains(members, desired.Talos) {
-		p.Followers = followers(f, m)
+	if !slices.Contains(members, desired.Talos) {
+		p.Followers = followers(f, m, desired.Talos)
 	}
 	if kubernetes && m.IsApprovedControlPlane() {
 		p.Machines = slices.DeleteFunc(slices.Clone(f.Machines), func(m facts.Machine) bool { return !participates(m) })
@@ -59,9 +59,11 @@ func PreflightFor(f facts.Cluster, m facts.Machine, desired Versions, changesSch
 	return p, true
 }
 
-func followers(f facts.Cluster, first facts.Machine) (ids []facts.MachineID) {
+// followers returns the machines that get a new Talos version after the first control plane.
+func followers(f facts.Cluster, first facts.Machine, talos string) (ids []facts.MachineID) {
+	isUpgrade := first.IsApprovedControlPlane() && compat.Newer(talos, first.LastVersion)
 	for _, m := range f.Machines {
-		if m.ID != first.ID && participates(m) && !m.Config.Frozen {
+		if isUpgrade && m.ID != first.ID && participates(m) && !m.Config.Frozen {
 			ids = append(ids, m.ID)
 		}
 	}

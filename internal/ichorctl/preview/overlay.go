@@ -56,7 +56,9 @@ func (f *Files) Previous(key types.NamespacedName) ClusterObjects {
 func (d *ClusterObjects) assumeRolledOut() {
 	versions, at := d.Cluster.DesiredVersions(), &d.Cluster.Status.AtProvider
 	at.Versions.Talos, at.Versions.Kubernetes, at.BeganWith = []string{versions.Talos}, []string{versions.Kubernetes}, versions.Talos
-	d.Cluster.SetConditions(xpv2.Condition{Type: v1alpha1.TypeRolledOut, Status: corev1.ConditionTrue, ObservedGeneration: d.Cluster.Generation})
+	d.Cluster.SetConditions(xpv2.Condition{
+		Type: v1alpha1.TypeRolledOut, Status: corev1.ConditionTrue, ObservedGeneration: d.Cluster.Generation,
+	})
 }
 
 // overlay returns the objects of one cluster that would result from applying the files to the existing objects.

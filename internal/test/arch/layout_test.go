@@ -85,7 +85,9 @@ var layout = map[string]layer{
 			"internal/decide/step",
 		},
 	},
-	"internal/decide/rules":   {imports: []string{"internal/compat", "internal/decide/facts", "internal/decide/installer", "internal/decide/upgrade"}},
+	"internal/decide/rules": {
+		imports: []string{"internal/compat", "internal/decide/facts", "internal/decide/installer", "internal/decide/upgrade"},
+	},
 	"internal/decide/link":    {imports: []string{"internal/decide/facts"}},
 	"internal/decide/install": {imports: []string{"internal/decide/etcd", "internal/decide/facts"}},
 	"internal/decide/upgrade": {
