@@ -68,6 +68,10 @@ type TalosMachineObservation struct {
 	// Config is the observed state of the machine configuration.
 	// +optional
 	Config MachineConfigObservation `json:"config,omitempty"`
+	// Warnings lists the settings of the machine that are probably a mistake. Each starts with the name of a validation rule.
+	// +optional
+	// +listType=atomic
+	Warnings []string `json:"warnings,omitempty"`
 	// Removal is the progress of the removal. It is set only while the TalosMachine is being deleted.
 	// +optional
 	Removal *RemovalObservation `json:"removal,omitempty"`
@@ -202,10 +206,6 @@ type MachineConfigObservation struct {
 	// Diff is the difference between the running and the desired configuration. Secrets are redacted.
 	// +optional
 	Diff string `json:"diff,omitempty"`
-	// Warnings lists the settings of the machine that are probably a mistake. Each starts with the name of a validation rule.
-	// +optional
-	// +listType=atomic
-	Warnings []string `json:"warnings,omitempty"`
 	// Contract is the Talos version that the running configuration was generated for. It is set only until the provider has recorded the
 	// Talos version that the cluster was created with.
 	// +optional

@@ -890,14 +890,6 @@ spec:
                         description: Took is how long that change or upgrade took,
                           measured from when the machine acquired the cluster lock.
                         type: string
-                      warnings:
-                        description: Warnings lists the settings of the machine that
-                          are probably a mistake. Each starts with the name of a validation
-                          rule.
-                        items:
-                          type: string
-                        type: array
-                        x-kubernetes-list-type: atomic
                     type: object
                   cordoned:
                     description: Cordoned is true if the machine's Node was cordoned
@@ -1148,6 +1140,14 @@ spec:
                       required:
                       - name
                       type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  warnings:
+                    description: Warnings lists the settings of the machine that are
+                      probably a mistake. Each starts with the name of a validation
+                      rule.
+                    items:
+                      type: string
                     type: array
                     x-kubernetes-list-type: atomic
                 type: object

@@ -29,7 +29,7 @@ func (e *external) setDriftStatus(mg *v1alpha1.TalosMachine) {
 		c.Diff = diff
 	}
 	if warnings, known := e.observed.drift.Warnings.Get(); known {
-		c.Warnings = warnings
+		mg.Status.AtProvider.Warnings = warnings
 	}
 	if patched, known := e.observed.drift.PatchesImage.Get(); known && mg.Status.AtProvider.Image != nil {
 		mg.Status.AtProvider.Image.Patched = patched

@@ -25,7 +25,7 @@ func (e *external) setStorageStatus(ctx context.Context, mg *v1alpha1.TalosMachi
 	}
 	s := e.subject(mg)
 	s.Observation = o
-	at.InstallDisk, at.Config.Warnings = s.ObserveFirstConfig(ctx)
+	at.InstallDisk, at.Warnings = s.ObserveFirstConfig(ctx)
 	if now := at.InstallDisk; now != nil && now.Patched != "" && (previous == nil || previous.Patched != now.Patched) {
 		e.marker.record.Event(mg, event.Warning(eventDiskPatched,
 			fmt.Errorf("a patch replaces the install disk with %s. The patch takes precedence over the field install", now.Patched)))

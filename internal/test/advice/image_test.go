@@ -275,7 +275,7 @@ var installedStories = []story{
 func TestWarningInStatus(t *testing.T) {
 	w := newWorld(t)
 	booted("", talos.Image{}, setPatch(`machine: {nodeLabels: {node-role.kubernetes.io/db: ""}}`), awaitPatch("kubernetes.io/db"))(w)
-	warnings := func(w *world) string { return strings.Join(w.machine("w-1").Status.AtProvider.Config.Warnings, "") }
+	warnings := func(w *world) string { return strings.Join(w.machine("w-1").Status.AtProvider.Warnings, "") }
 	w.await("w-1 has the warning", func(w *world) bool { return strings.HasPrefix(warnings(w), "WorkerNodeMetadata: ") })
 	setPatch("")(w, "")
 	w.await("the warning is gone", func(w *world) bool { return warnings(w) == "" })
@@ -289,6 +289,6 @@ func TestWarningBeforeApproval(t *testing.T) {
 		m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{{Inline: "{apiVersion: v1alpha1, kind: LinkConfig, name: eth0, up: true}"}}
 	})
 	w.await("w-1 has the warning", func(w *world) bool {
-		return strings.HasPrefix(strings.Join(w.machine("w-1").Status.AtProvider.Config.Warnings, ""), "NoAddress: ")
+		return strings.HasPrefix(strings.Join(w.machine("w-1").Status.AtProvider.Warnings, ""), "NoAddress: ")
 	})
 }
