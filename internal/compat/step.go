@@ -86,6 +86,10 @@ func ChangesEtcd(from, to string) bool {
 	return err != nil || older.etcd != newer.etcd
 }
 
+// HasOlderEtcd reports whether a Talos version includes an older etcd minor version than another. Such a member cannot join a cluster in
+// which all members have the newer version.
+func HasOlderEtcd(talos, than string) bool { return Newer(than, talos) && ChangesEtcd(talos, than) }
+
 // Etcd returns the etcd minor version that a Talos version includes, such as 3.6, or an empty string if it is unknown.
 func Etcd(talos string) string {
 	r, err := releaseOf(talos)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
@@ -126,7 +127,7 @@ func selectTarget(f facts.Cluster, planes []facts.Machine) step.Decision {
 	}
 	names := make([]string, 0, len(candidates))
 	for _, m := range candidates {
-		if live, _ := m.Live.Get(); !m.Deleting && facts.Is(live.EtcdService, "Preparing") {
+		if live, _ := m.Live.Get(); !m.Deleting && facts.Is(live.EtcdService, "Preparing") && hasOldestEtcd(m, candidates) {
 			if w := awaitAcknowledged(f, m, live); w != nil {
 				return w
 			}
@@ -139,6 +140,18 @@ func selectTarget(f facts.Cluster, planes []facts.Machine) step.Decision {
 	}
 	return wait(reasons.AwaitingControlPlanes, "Waiting until one of these machines is configured and ready for Bootstrap: %s",
 		strings.Join(names, ", "))
+}
+
+// hasOldestEtcd reports whether the other configured machines are known to be able to join the etcd of a machine. A machine that was
+// already installed keeps its Talos version until it has joined.
+func hasOldestEtcd(m facts.Machine, planes []facts.Machine) bool {
+	own, _ := m.Live.Get()
+	version, isKnown := own.TalosVersion.Get()
+	return !slices.ContainsFunc(planes, func(o facts.Machine) bool {
+		live, _ := o.Live.Get()
+		other, isOtherKnown := live.TalosVersion.Get()
+		return o.ID != m.ID && live.Mode == facts.Configured && !o.Deleting && (!isKnown || !isOtherKnown || compat.HasOlderEtcd(other, version))
+	})
 }
 
 // awaitAcknowledged waits for a machine that acknowledged Bootstrap during its current boot. The etcd service can stay in state Preparing

@@ -26,7 +26,7 @@ func (m Installed) Check() error {
 		return m.Refuse("the provider does not downgrade it to " + m.Desired)
 	case !isNewer && compat.CheckTalosStep([]string{m.Version}, m.Desired) != nil:
 		return m.Refuse("an upgrade to " + m.Desired + " would skip a minor version")
-	case m.IsControlPlane && compat.Newer(oldest, m.Version) && compat.ChangesEtcd(m.Version, oldest):
+	case m.IsControlPlane && compat.HasOlderEtcd(m.Version, oldest):
 		return m.Refuse("its etcd is too old to join the cluster")
 	case m.IsControlPlane && compat.CheckEtcdStep([]string{m.Version}, m.Desired) != nil:
 		return m.Refuse("its etcd is too old for an upgrade to " + m.Desired)

@@ -82,7 +82,7 @@ var layout = map[string]layer{
 	"internal/decide/bootstrap": {
 		imports: []string{
 			"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/install",
-			"internal/decide/step",
+			"internal/compat", "internal/decide/step",
 		},
 	},
 	"internal/decide/rules": {
