@@ -142,6 +142,6 @@ const (
 	FinalizerPKI = Group + "/pki"
 )
 
-// TaintOutdatedImage is the key of the NoSchedule taint with which a Node registers if its machine was installed with another Talos image
+// TaintOutdatedImage is the key of the NoSchedule taint that a Node gets if its machine was installed with another Talos image
 // than the desired one. The provider removes the taint after the upgrade.
 const TaintOutdatedImage = Group + "/outdated-image"

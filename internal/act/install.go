@@ -17,6 +17,8 @@ type Install struct {
 	// UUID is the SMBIOS UUID that the machine must report, because the configuration contains the keys of the cluster.
 	UUID   string
 	Config []byte
+	// OutdatedNode names the Node of a former member that needs an upgrade, or is empty. A kubelet taints only a Node that it creates.
+	OutdatedNode string
 }
 
 // FirstConfig pins the UUID in the TalosMachine and then applies the configuration. It needs no lock, because a machine in maintenance mode
@@ -26,6 +28,11 @@ func (a *Actor) FirstConfig(ctx context.Context, mg *v1alpha1.TalosMachine, c Cl
 	meta.SetExternalName(pinned, in.UUID)
 	if err := optimistic.Patch(ctx, a.kube, mg, pinned); err != nil {
 		return fmt.Errorf("cannot record the SMBIOS UUID of %q: %w", mg.GetName(), err)
+	}
+	if in.OutdatedNode != "" {
+		if err := taintOutdated(ctx, c, in.OutdatedNode); err != nil {
+			return fmt.Errorf("cannot keep workloads away from Node %q until its upgrade: %w", in.OutdatedNode, err)
+		}
 	}
 	m := c.MaintenanceSession(mg.MaintenanceAddress(), mg.Spec.ForProvider.MaintenanceFingerprint)
 	defer m.Close()

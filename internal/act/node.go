@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -39,6 +40,21 @@ func (a *Actor) updateNode(
 		return fmt.Errorf("cannot update Node %q: %w", t.Node, err)
 	}
 	return nil
+}
+
+// taintOutdated adds spec.ImageTaint to a Node if it exists. The name identifies the Node, because the kubelet adopts it by that name.
+func taintOutdated(ctx context.Context, c Clients, name string) error {
+	k, err := c.Kubernetes()
+	if err != nil {
+		return err
+	}
+	n, err := k.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+	if err != nil || spec.AwaitsImage(n) {
+		return client.IgnoreNotFound(err)
+	}
+	n.Spec.Taints = append(n.Spec.Taints, spec.ImageTaint)
+	_, err = k.CoreV1().Nodes().Update(ctx, n, metav1.UpdateOptions{})
+	return err
 }
 
 // deleteNode deletes the target's Node object, which Talos never does. A UID precondition ensures that only the verified Node is deleted,

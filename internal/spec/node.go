@@ -23,7 +23,10 @@ type ownedMetadata struct {
 	Taints []string `json:"taints,omitempty"`
 }
 
-// AwaitsImage reports whether a Node has the taint that keeps workloads away until its machine runs the desired Talos image.
+// ImageTaint keeps workloads away from a Node until its machine runs the desired Talos image.
+var ImageTaint = corev1.Taint{Key: v1alpha1.TaintOutdatedImage, Effect: corev1.TaintEffectNoSchedule}
+
+// AwaitsImage reports whether a Node has ImageTaint.
 func AwaitsImage(n *corev1.Node) bool { return slices.ContainsFunc(n.Spec.Taints, isImageTaint) }
 
 func isImageTaint(t corev1.Taint) bool { return t.Key == v1alpha1.TaintOutdatedImage }

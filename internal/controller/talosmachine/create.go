@@ -58,6 +58,9 @@ func (e *external) install(ctx context.Context, mg *v1alpha1.TalosMachine) error
 	if markError(mg, err); err != nil {
 		return err
 	}
+	if e.subject(mg).JoinsWithTaint() {
+		in.OutdatedNode = rejoin.NodeName(m)
+	}
 	if err := e.actor.FirstConfig(ctx, mg, e.clients, in); err != nil {
 		if slices.Contains(bootErrors, talos.ClassOf(err)) {
 			e.pollIfJoining(mg)

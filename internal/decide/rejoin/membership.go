@@ -55,3 +55,8 @@ func uuidOf(m facts.Machine) string {
 	live, _ := m.Live.Get()
 	return cmp.Or(guard.Pinned(m), strings.ToLower(live.UUID))
 }
+
+// NodeName returns the name of the Node that the kubelet of a former member adopts, or an empty string if none is known.
+func NodeName(m facts.Machine) string {
+	return cmp.Or(append([]string{m.Nodename}, m.LeftoverNodes...)...)
+}

@@ -43,6 +43,11 @@ func (s Subject) installed() upgrade.Installed {
 	}
 }
 
+// JoinsWithTaint reports whether a machine in maintenance mode must get no workloads until its upgrade.
+func (s Subject) JoinsWithTaint() bool {
+	return s.isInstalled() && s.talosBuild().IsDue() && s.installed().TakesTaint()
+}
+
 // checkFirstImage checks the installer that a machine runs for its first configuration, or in the upgrade that follows it.
 func (s Subject) checkFirstImage(in machineconfig.Input, config []byte) error {
 	if s.isInstalled() && !s.talosBuild().IsDue() {

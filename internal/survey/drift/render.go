@@ -135,8 +135,8 @@ func (s Subject) input(ctx context.Context, version string, running []byte) (mac
 		in.KubernetesVersion = upgrade.ForJoin(in.KubernetesVersion, cluster.Kubernetes)
 		in.KubeletVersion = upgrade.KubeletForJoin(in.KubeletVersion, cluster.Kubernetes)
 		in.InstallImage, _ = installer.Select(desired, s.runningImage()) // FirstConfig checks the rendered image.
-		if s.isInstalled() && s.talosBuild().IsDue() && s.installed().TakesTaint() {
-			in.JoinTaint = &machineconfig.Taint{Key: v1alpha1.TaintOutdatedImage, Effect: string(corev1.TaintEffectNoSchedule)}
+		if s.JoinsWithTaint() {
+			in.JoinTaint = &machineconfig.Taint{Key: spec.ImageTaint.Key, Effect: string(spec.ImageTaint.Effect)}
 		}
 	}
 	in.Given, in.Patches, in.Running, in.ContractVersion = last.Kubernetes, patches, running, version
