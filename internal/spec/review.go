@@ -17,7 +17,7 @@ func Describe(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, in machineconf
 	settings, err := machineconfig.SettingsOf(config)
 	d := rules.Machine{
 		Settings: settings, Name: m.GetName(), IsWorker: m.Spec.ForProvider.Role == v1alpha1.RoleWorker, Address: addressOf(m),
-		TalosVersion: in.TalosVersion, IsApproved: m.Spec.ForProvider.Approved,
+		TalosVersion: in.TalosVersion, IsApproved: m.Spec.ForProvider.Approved, Installer: Installer(c, m, "").Image,
 	}
 	if err != nil || len(in.Patches) == 0 {
 		return d, err

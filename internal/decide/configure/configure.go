@@ -22,6 +22,7 @@ import (
 //	without a reboot    rollout order, guard, try, health check, confirm
 //	API server upgrade  rollout order, guard, snapshot, try, health check, confirm
 //	kubelet upgrade     rollout order, guard, drain, try, health check, confirm
+//	new hostname        as a kubelet upgrade
 //	with a reboot       rollout order, guard, snapshot, stage, the steps of package reboot, health check, confirm
 //	key change          as with a reboot, with further reboots in which Talos enrolls or tests the keys
 //	Talos upgrade       rollout order, guard, snapshot, install, the steps of package reboot, health check, confirm
@@ -143,7 +144,7 @@ func (h change) next() step.Decision {
 			h.awaitOrder,
 			h.checkGuards,
 			h.takeSnapshot,
-			h.drainForKubelet,
+			h.drainWithoutReboot,
 			h.try,
 		)
 	case Reverted:
@@ -327,8 +328,9 @@ func (h change) try() step.Decision {
 		"the machine is unhealthy", h.Machine.Name)
 }
 
-// drainForKubelet drains a machine before a minor upgrade of its kubelet. Kubernetes supports such an upgrade only on a drained Node.
-func (h change) drainForKubelet() step.Decision {
+// drainWithoutReboot drains a machine before a minor upgrade of its kubelet, which Kubernetes supports only on a drained Node, and
+// before a new hostname, which would leave its pods on the old Node.
+func (h change) drainWithoutReboot() step.Decision {
 	if !h.c.Drain {
 		return nil
 	}
@@ -340,7 +342,7 @@ func (h change) startDrainTimer() step.Decision {
 	if h.c.Last.Change == h.c.ID() && h.c.Last.IsOpen() {
 		return nil
 	}
-	return h.Act(step.Begin, "Draining %s for a kubelet upgrade", h.Machine.Name)
+	return h.Act(step.Begin, "Draining %s before its kubelet is replaced", h.Machine.Name)
 }
 
 // recordRevert records that Talos has restored the previous configuration. Talos cannot revert before the try times out, so a mismatch

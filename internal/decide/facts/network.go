@@ -18,10 +18,16 @@ type LinkSpec struct {
 	// IsCreated is true if Talos creates the link. Parents are the members of a bond or a bridge, or the parent of a VLAN.
 	IsCreated bool
 	Parents   []string
-	HasDHCP   bool
-	Addresses []netip.Addr
+	// HasDHCP is true for any DHCP client, and IsIPv6Only is true if it requests no IPv4 address.
+	HasDHCP, IsIPv6Only bool
+	Addresses           []netip.Addr
 	// VirtualIP is invalid if the entry has none.
 	VirtualIP netip.Addr
+}
+
+// MayLease reports whether DHCP may give the link an address. The address is invalid if it is unknown.
+func (l LinkSpec) MayLease(address netip.Addr) bool {
+	return l.HasDHCP && (!l.IsIPv6Only || !address.Is4())
 }
 
 // A LinkAlias names the links that a CEL expression selects. A name with %d numbers several links.

@@ -30,7 +30,7 @@ func Check(n facts.Network, m Machine) error {
 	working := slices.DeleteFunc(slices.Clone(n.Links), func(l facts.LinkSpec) bool { return len(r.missing(l.Name, nil)) > 0 })
 	hasOwnAddress := func(l facts.LinkSpec) bool { return slices.Contains(l.Addresses, m.Address) }
 	isCutOff := !n.HasDefaultDHCP && !slices.ContainsFunc(working, func(l facts.LinkSpec) bool {
-		return hasOwnAddress(l) || (!r.isInternal(l.Name) && (l.HasDHCP || (!m.Address.IsValid() && len(l.Addresses) > 0)))
+		return hasOwnAddress(l) || (!r.isInternal(l.Name) && (l.MayLease(m.Address) || (!m.Address.IsValid() && len(l.Addresses) > 0)))
 	})
 	for _, l := range n.Links {
 		var result string

@@ -59,8 +59,8 @@ func staticAddresses(n facts.Network) []netip.Addr {
 	return all
 }
 
-func hasDHCP(n facts.Network) bool {
-	return slices.ContainsFunc(n.Links, func(l facts.LinkSpec) bool { return l.HasDHCP })
+func (c Change) hasDHCP() bool {
+	return slices.ContainsFunc(c.Network.Links, func(l facts.LinkSpec) bool { return l.MayLease(c.Address) })
 }
 
 func addressInClusterNetwork(c Change) string {
@@ -94,7 +94,7 @@ func duplicateHostname(c Change) string {
 }
 
 func noAddress(c Change) string {
-	if n := c.Network; c.IsPartial || n.HasDefaultDHCP || hasDHCP(n) || len(staticAddresses(n)) > 0 {
+	if n := c.Network; c.IsPartial || n.HasDefaultDHCP || c.hasDHCP() || len(staticAddresses(n)) > 0 {
 		return ""
 	}
 	return "A link document turns off the default DHCP client, and no link has an address. Add a DHCPv4Config or a static address, unless " +
@@ -103,7 +103,7 @@ func noAddress(c Change) string {
 
 func otherStaticAddress(c Change) string {
 	static := staticAddresses(c.Network)
-	if !c.Address.IsValid() || c.IsPartial || len(static) == 0 || hasDHCP(c.Network) || slices.Contains(static, c.Address) {
+	if !c.Address.IsValid() || c.IsPartial || len(static) == 0 || c.hasDHCP() || slices.Contains(static, c.Address) {
 		return ""
 	}
 	// With machine.network.interfaces, other links keep DHCP. A static address is then suspect only in the subnet of the address.

@@ -44,6 +44,8 @@ type Machine struct {
 	// PatchedDisk is the install disk that a patch selects, or empty. PatchesImage is true if a patch sets the installer image.
 	PatchedDisk  string
 	PatchesImage bool
+	// Installer is the installer image in the spec, or empty.
+	Installer string
 }
 
 // A Change is the desired state of a machine together with its previous state.
@@ -55,6 +57,8 @@ type Change struct {
 	IsRunning bool
 	// IsUncertain is true if the machine may run something else than Previous, as during a rollout or an import.
 	IsUncertain bool
+	// IsUnreadable is true if the machine runs a configuration that this provider version cannot read. Previous is then nil.
+	IsUnreadable bool
 	// AllowsNetworkChange is true if the user has confirmed a change of the cluster networks.
 	AllowsNetworkChange bool
 
@@ -79,6 +83,8 @@ type Rule struct {
 	check func(Change) string
 	// IsTransition is true if the rule compares a running machine with its desired state.
 	IsTransition bool
+	// isConfirmable is true if AllowsNetworkChange turns the refusal into a warning.
+	isConfirmable bool
 	// needsAllPatches is true if a patch that was not read can correct the input.
 	needsAllPatches bool
 }
@@ -100,33 +106,44 @@ func Check(changes ...Change) []Finding {
 				continue
 			}
 			if message := r.check(c); message != "" {
-				all = append(all, Finding{Rule: r.Name, Machine: c.Name, Result: r.resultFor(c, tolerated[r.Name]), Message: message})
+				all = append(all, Finding{Rule: r.Name, Machine: c.Name, Result: r.resultFor(c, tolerated.has(r, c)), Message: message})
 			}
 		}
 	}
 	return all
 }
 
-// toleratedRules returns the names of the refusals that the previous state of any machine already has.
-func toleratedRules(changes []Change, before *peers) map[string]bool {
-	names := map[string]bool{}
-	for _, c := range changes {
-		for _, r := range Table {
+// tolerance maps the name of a refusal to the machines whose previous state already has it.
+type tolerance map[string]map[string]bool
+
+func toleratedRules(changes []Change, before *peers) tolerance {
+	t := tolerance{}
+	for _, r := range Table {
+		t[r.Name] = map[string]bool{}
+		for _, c := range changes {
 			if c.Previous != nil && r.Result == Refused && !r.IsTransition && r.check(Change{Machine: *c.Previous, peers: before}) != "" {
-				names[r.Name] = true
+				t[r.Name][c.Name] = true
 			}
 		}
 	}
-	return names
+	return t
+}
+
+// has reports whether a machine already breaks a rule. A new machine may need a setting that any other machine has.
+func (t tolerance) has(r Rule, c Change) bool {
+	return t[r.Name][c.Name] || (c.Previous == nil && len(t[r.Name]) > 0)
 }
 
 // resultFor turns a refusal into a warning if it rests on incomplete input, or if the cluster already has the same problem.
 func (r Rule) resultFor(c Change, isTolerated bool) Result {
 	isDoubtful := isTolerated || (c.Previous == nil && c.IsUncertain) || (r.needsAllPatches && c.IsPartial)
-	if r.IsTransition {
-		isDoubtful = c.IsUncertain || c.IsPartial || c.Previous.IsPartial || c.AllowsNetworkChange
+	switch {
+	case r.IsTransition:
+		isDoubtful = c.IsUncertain || c.IsPartial || c.Previous.IsPartial
+	case c.IsUnreadable:
+		isDoubtful = !r.isConfirmable // The machine may already have the setting.
 	}
-	if r.Result == Refused && isDoubtful {
+	if r.Result == Refused && (isDoubtful || (r.isConfirmable && c.AllowsNetworkChange)) {
 		return Warning
 	}
 	return r.Result

@@ -3,6 +3,7 @@ package rules
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,14 +43,20 @@ func TestRules(t *testing.T) {
 		// want lists the rule and the result of each finding for the changed machine.
 		want string
 	}{
-		"Nothing":             {func(*Change) {}, ""},
-		"Domain":              {func(c *Change) { c.DNSDomain = "example.org" }, "NetworkChange Refused"},
-		"DomainBeforeStart":   {func(c *Change) { c.DNSDomain, c.IsRunning = "example.org", false }, ""},
-		"DomainInRollout":     {func(c *Change) { c.DNSDomain, c.IsUncertain = "example.org", true }, "NetworkChange Warning"},
-		"DomainWithSecret":    {func(c *Change) { c.DNSDomain, c.Previous.IsPartial = "example.org", true }, "NetworkChange Warning"},
-		"DomainConfirmed":     {func(c *Change) { c.DNSDomain, c.AllowsNetworkChange = "example.org", true }, "NetworkChange Warning"},
-		"KubePrismOff":        {func(c *Change) { c.KubePrismPort = 0 }, "KubePrismChange Refused"},
-		"KubePrismOn":         {func(c *Change) { c.Previous.KubePrismPort = 0 }, ""},
+		"Nothing":           {func(*Change) {}, ""},
+		"Domain":            {func(c *Change) { c.DNSDomain = "example.org" }, "NetworkChange Refused"},
+		"DomainBeforeStart": {func(c *Change) { c.DNSDomain, c.IsRunning = "example.org", false }, ""},
+		"DomainInRollout":   {func(c *Change) { c.DNSDomain, c.IsUncertain = "example.org", true }, "NetworkChange Warning"},
+		"DomainWithSecret":  {func(c *Change) { c.DNSDomain, c.Previous.IsPartial = "example.org", true }, "NetworkChange Warning"},
+		"DomainConfirmed":   {func(c *Change) { c.DNSDomain, c.AllowsNetworkChange = "example.org", true }, "NetworkChange Warning"},
+		"KubePrismOff":      {func(c *Change) { c.KubePrismPort = 0 }, "KubePrismChange Refused"},
+		"KubePrismOn":       {func(c *Change) { c.Previous.KubePrismPort = 0 }, ""},
+		"Unreadable":        {func(c *Change) { c.Previous, c.IsUnreadable = nil, true }, "UnknownNetworks Refused"},
+		"UnreadableConfirmed": {func(c *Change) {
+			c.Previous, c.IsUnreadable, c.AllowsNetworkChange, c.Address = nil, true, true, inside
+		}, "UnknownNetworks Warning, AddressInClusterNetwork Warning"},
+		"OldTag":              {func(c *Change) { c.Installer, c.TalosVersion = "example.org/installer:v1.13.9", "v1.13.10" }, "InstallerTag Blocked"},
+		"OnlyIPv6":            {func(c *Change) { c.Network = facts.Network{Links: []facts.LinkSpec{{HasDHCP: true, IsIPv6Only: true}}} }, "NoAddress Warning"},
 		"Literal":             {refers("${link}", "link"), "MissingSubstitute Refused"},
 		"Undefined":           {refers("${GATEWAY}", "GATEWAY"), "UnknownVariable Warning"},
 		"OtherSyntax":         {refers("$link", "link"), "UnknownVariable Warning"},
@@ -100,5 +107,21 @@ func TestRules(t *testing.T) {
 		if !covered[r.Name] {
 			t.Errorf("no case has the rule %s", r.Name)
 		}
+	}
+}
+
+func TestOnlyNewMachinesShareToleratedMistake(t *testing.T) {
+	wrong := func(name string) Machine { return plain(name, netip.MustParseAddr("10.100.0.1")) }
+	findings := Check(
+		Change{Machine: wrong("unchanged"), Previous: new(wrong("unchanged"))},
+		Change{Machine: wrong("changed"), Previous: new(plain("changed", own))},
+		Change{Machine: wrong("new")},
+	)
+	var got []Result
+	for _, f := range findings {
+		got = append(got, f.Result)
+	}
+	if want := []Result{Warning, Refused, Warning}; !slices.Equal(got, want) {
+		t.Errorf("Check(): got %v, want %v", got, want)
 	}
 }

@@ -3,12 +3,16 @@ package rules
 // Table has all rules. To add one, add a row here and a case to TestRules, and run make generate.
 var Table = []Rule{
 	{
-		Name: "NetworkChange", Result: Refused, IsTransition: true, check: networkChange,
+		Name: "NetworkChange", Result: Refused, IsTransition: true, check: networkChange, isConfirmable: true,
 		Summary: "The pod network, the Service network or the DNS domain of a running machine changes, in `network` or in a patch.",
 	},
 	{
-		Name: "KubePrismChange", Result: Refused, IsTransition: true, check: kubePrismChange,
+		Name: "KubePrismChange", Result: Refused, IsTransition: true, check: kubePrismChange, isConfirmable: true,
 		Summary: "KubePrism is disabled on a running machine, or gets another port.",
+	},
+	{
+		Name: "UnknownNetworks", Result: Refused, check: unknownNetworks, isConfirmable: true,
+		Summary: "A running configuration has settings that the provider cannot read, so it cannot check the two rules above.",
 	},
 	{
 		Name: "MissingSubstitute", Result: Refused, check: missingSubstitute,
@@ -33,6 +37,10 @@ var Table = []Rule{
 	{
 		Name: "ExperimentalEtcdArgs", Result: Blocked, IsTransition: true, check: experimentalEtcdArgs,
 		Summary: "A control plane with an experimental etcd flag is upgraded to a Talos version with another etcd minor version.",
+	},
+	{
+		Name: "InstallerTag", Result: Blocked, IsTransition: true, check: installerTag,
+		Summary: "`versions.talos` changes, and `installer.image` has another tag.",
 	},
 	{
 		Name: "HostnameChange", Result: Warning, IsTransition: true, check: hostnameChange,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 )
 
@@ -33,6 +34,22 @@ func kubePrismChange(c Change) string {
 		"Restore it in the patch. %s", c.Previous.KubePrismPort, confirmNetworkChange)
 }
 
+func unknownNetworks(c Change) string {
+	if !c.IsUnreadable {
+		return ""
+	}
+	return "The running configuration has settings that this provider version cannot read, so the change may affect the cluster networks " +
+		"or KubePrism. Remove the unknown settings with talosctl edit machineconfig. " + confirmNetworkChange
+}
+
+func installerTag(c Change) string {
+	desired := installer.Spec{Version: c.TalosVersion, Image: c.Installer}
+	if _, err := installer.Select(desired, installer.Running{IsInstalled: true}); err != nil && c.TalosVersion != c.Previous.TalosVersion {
+		return "The upgrade stops, because " + err.Error()
+	}
+	return ""
+}
+
 func partitionChange(c Change) string {
 	for _, name := range slices.Concat(c.Partitions, c.Previous.Partitions) {
 		if slices.Contains(c.Partitions, name) != slices.Contains(c.Previous.Partitions, name) {
@@ -55,7 +72,7 @@ func hostnameChange(c Change) string {
 	if c.IsSample || c.Hostname == c.Previous.Hostname {
 		return ""
 	}
-	return fmt.Sprintf("The hostname changes from %s. The kubelet then registers a new Node, and the old Node remains with its pods and "+
+	return fmt.Sprintf("The hostname changes from %s. The old Node is drained, and the kubelet registers a new Node without the "+
 		"local volumes. Restore hostname, or remove the machine and add it again with the new name",
 		cmp.Or(c.Previous.Hostname, "that of the platform"))
 }

@@ -264,6 +264,15 @@ func (c *comparison) setDifference(active machineconfig.Comparison, desired, run
 	if active.NeedsReboot == machineconfig.Yes || active.NeedsReboot == machineconfig.No {
 		config.NeedsReboot = facts.Of(active.NeedsReboot == machineconfig.Yes)
 	}
-	config.Drain = !active.Equal && machineconfig.ReplacesKubelet(desired, running)
+	config.Drain = !active.Equal && (machineconfig.ReplacesKubelet(desired, running) || c.replacesNode(desired, running))
 	config.Irreversible = !upgrade.SameMinor(machineconfig.APIServerVersion(running), machineconfig.APIServerVersion(desired))
+}
+
+// replacesNode reports whether the kubelet may register another Node. A Node that several machines share is never drained, and a new
+// hostname is the correction for it.
+func (c *comparison) replacesNode(desired, running []byte) bool {
+	m, _ := c.Facts.Machine(facts.MachineID(c.Machine.GetUID()))
+	to, _ := machineconfig.Identify(desired) // The comparison has parsed both.
+	from, _ := machineconfig.Identify(running)
+	return to.Hostname != from.Hostname && len(m.SameNodename) == 0
 }

@@ -33,7 +33,8 @@ func networkOf(c config.Config) facts.Network {
 		n.Links = append(n.Links, linkOf(l))
 	}
 	for _, d := range c.NetworkDHCPConfigs() {
-		n.Links = append(n.Links, facts.LinkSpec{Name: d.Name(), HasDHCP: true})
+		_, isIPv6 := d.(config.NetworkDHCPv6Config)
+		n.Links = append(n.Links, facts.LinkSpec{Name: d.Name(), HasDHCP: true, IsIPv6Only: isIPv6})
 	}
 	for _, v := range c.NetworkVirtualIPConfigs() {
 		n.Links = append(n.Links, facts.LinkSpec{Name: v.Link(), VirtualIP: v.VIP()})
@@ -92,11 +93,12 @@ func (n *networkReader) addDevice(d config.Device) {
 type addressing interface {
 	Addresses() []string
 	DHCP() bool
+	DHCPOptions() config.DHCPOptions
 	VIPConfig() config.VIPConfig
 }
 
 func addressingOf(a addressing) facts.LinkSpec {
-	l := facts.LinkSpec{HasDHCP: a.DHCP()}
+	l := facts.LinkSpec{HasDHCP: a.DHCP(), IsIPv6Only: !a.DHCPOptions().IPv4()}
 	for _, text := range a.Addresses() {
 		host, _, _ := strings.Cut(text, "/")
 		if ip, err := netip.ParseAddr(host); err == nil {

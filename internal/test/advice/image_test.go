@@ -1,8 +1,11 @@
 package advice
 
 import (
+	"slices"
 	"strings"
 	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/spec"
@@ -110,9 +113,21 @@ var imageStories = []story{
 		ends: applied("w-1"),
 		ways: []follow{
 			{words: "Restore the previous value", do: setPatch("")},
-			{words: "annotate the TalosCluster with " + v1alpha1.AnnotationAllowNetworkChange, do: func(w *world, _ string) {
-				w.editCluster(func(c *v1alpha1.TalosCluster) { c.Annotations[v1alpha1.AnnotationAllowNetworkChange] = "true" })
+			{words: "annotate the TalosCluster with " + v1alpha1.AnnotationAllowNetworkChange, do: allowNetworkChange},
+		},
+	},
+	{
+		name: "UnknownNetworks", told: configOf("w-1"), ends: applied("w-1"),
+		begin: booted("", talos.Image{}, func(w *world, _ string) {
+			b := w.box("w-1")
+			b.Active = append(slices.Clone(b.Active), "\n---\napiVersion: v1alpha1\nkind: FutureConfig\n"...)
+			w.await("w-1 is compared again", func(w *world) bool { return !applied("w-1")(w) })
+		}),
+		ways: []follow{
+			{words: "Remove the unknown settings with talosctl edit machineconfig", do: func(w *world, _ string) {
+				w.box("w-1").Active = w.box("w-1").Persistent
 			}},
+			{words: "annotate the TalosCluster with " + v1alpha1.AnnotationAllowNetworkChange, do: allowNetworkChange},
 		},
 	},
 	{
@@ -192,6 +207,10 @@ var imageStories = []story{
 			w.annotateCluster(v1alpha1.AnnotationRetry, "1")
 		}}},
 	},
+}
+
+func allowNetworkChange(w *world, _ string) {
+	w.editCluster(func(c *v1alpha1.TalosCluster) { c.Annotations[v1alpha1.AnnotationAllowNetworkChange] = "true" })
 }
 
 func hasNoImageNotice(word string) func(*world) bool {
@@ -290,5 +309,56 @@ func TestWarningBeforeApproval(t *testing.T) {
 	})
 	w.await("w-1 has the warning", func(w *world) bool {
 		return strings.HasPrefix(strings.Join(w.machine("w-1").Status.AtProvider.Warnings, ""), "NoAddress: ")
+	})
+}
+
+// TestRejoinWithOlderDiskImage covers a Node that already exists, so that the kubelet does not register it with the taint.
+func TestRejoinWithOlderDiskImage(t *testing.T) {
+	w := newWorld(t)
+	w.grown(1, "cp-1", "w-1")
+	w.wipe("w-1")
+	w.box("w-1").Talos, w.box("w-1").SystemDisk = "v1.13.8", "/dev/sda"
+	w.rejoinAsAsked("w-1")
+	w.await("w-1 takes workloads after its upgrade", func(w *world) bool {
+		isTainted, b := spec.AwaitsImage(w.Node("w-1")), w.box("w-1")
+		if !isTainted && b.Active != nil && b.Talos != talosVersion {
+			t.Fatalf("the Node takes workloads before the upgrade:\n%s", w.state())
+		}
+		return !isTainted && ready("w-1")(w) && runsTalos("w-1")(w)
+	})
+}
+
+// TestBootMediumDoesNotLowerEtcdVersion checks that the old boot medium of one new control plane does not admit the old disk of another.
+func TestBootMediumDoesNotLowerEtcdVersion(t *testing.T) {
+	w := newWorld(t)
+	w.declareCluster(1)
+	w.talos("v1.14.1")
+	w.add("cp-1")
+	w.box("cp-1").Talos = "v1.14.1"
+	w.await("cp-1 is ready", ready("cp-1"))
+	w.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.ControlPlane.Count = 3 })
+	installed := w.AddUnconfigured("cp-3")
+	installed.SystemDisk = "/dev/sda"
+	w.declare(w.AddUnconfigured("cp-2"), func(m *v1alpha1.TalosMachine) {
+		m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{{ConfigMapKeyRef: &v1alpha1.ConfigMapKeySelector{Name: "missing", Key: "patch"}}}
+	})
+	w.await("cp-2 reports its boot medium", func(w *world) bool { return w.machine("cp-2").Status.AtProvider.TalosVersion == talosVersion })
+	w.declare(installed)
+	w.await("cp-3 is refused", func(w *world) bool { return strings.Contains(configOf("cp-3")(w), "its etcd is too old to join") })
+}
+
+func TestRenameDrainsFirst(t *testing.T) {
+	w := newWorld(t)
+	w.grown(1, "cp-1", "w-1")
+	once(w.box("w-1"), "TryConfig", func(*box) {
+		if !w.Node("w-1").Spec.Unschedulable {
+			t.Error("the machine was renamed before its Node was drained")
+		}
+	})
+	w.hostname("w-1", "shelf-2")
+	w.await("the old Node is reported", func(w *world) bool { return strings.Contains(configOf("w-1")(w), "kubectl delete node") })
+	w.must(w.Kube.CoreV1().Nodes().Delete(t.Context(), "w-1", metav1.DeleteOptions{}))
+	w.await("the new Node takes workloads", func(w *world) bool {
+		return applied("w-1")(w) && ready("w-1")(w) && !w.Node("shelf-2").Spec.Unschedulable
 	})
 }
