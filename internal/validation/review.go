@@ -27,6 +27,11 @@ type State struct {
 	samples []*v1alpha1.TalosMachine
 }
 
+// isPinned reports whether a TalosMachine already belongs to a configured machine, as in a backup.
+func (s State) isPinned(name string) bool {
+	return slices.ContainsFunc(s.Machines, func(m *v1alpha1.TalosMachine) bool { return m.GetName() == name && meta.GetExternalName(m) != "" })
+}
+
 // Review applies the validation rules to a change. It skips invalid configurations, which the other methods refuse.
 func (j *Validator) Review(ctx context.Context, before, after State) Report {
 	previous, isRejected := map[string]*rules.Machine{}, map[string]bool{}
@@ -39,6 +44,7 @@ func (j *Validator) Review(ctx context.Context, before, after State) Report {
 	var changes []rules.Change
 	for _, d := range j.describe(ctx, after) {
 		c := rules.Change{Machine: d, Previous: previous[d.Name], IsUncertain: mayHaveSettings(after.Cluster, len(previous) > 0)}
+		c.IsUncertain = c.IsUncertain || after.isPinned(d.Name)
 		if c.Previous != nil {
 			c.IsRunning = isRunning(before.Cluster) && (c.Previous.IsApproved || d.IsSample)
 			c.IsUncertain, c.AllowsNetworkChange = !isRolledOut(before.Cluster) || isRejected[d.Name], spec.AllowsNetworkChange(after.Cluster)

@@ -32,8 +32,9 @@ func newMachineWebhook(cache *survey.Indexed, now client.Reader, s objectSurveyo
 	exact := func(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error) {
 		return survey.Duplicates(ctx, now, m)
 	}
+	uncached := &machineValidator{configs: j, reader: now, machines: now, survey: s, findDuplicates: exact}
 	return &cachedValidator{
-		Validator: &policyValidator{Validator: &machineValidator{configs: j, reader: now, survey: s, findDuplicates: exact}, reader: now},
+		Validator: &policyValidator{Validator: uncached, reader: now},
 		cached:    newCacheOnlyValidator(fallbackReader{Indexed: cache, uncached: now}, cache, j),
 		ready:     cache.Ready,
 	}
@@ -45,7 +46,8 @@ func newCacheOnlyValidator(
 	index *survey.Indexed,
 	j *validation.Validator,
 ) admission.Validator[*v1alpha1.TalosMachine] {
-	return &policyValidator{Validator: &machineValidator{configs: j, reader: cached, findDuplicates: index.CachedDuplicates}, reader: cached}
+	v := &machineValidator{configs: j, reader: cached, machines: index, findDuplicates: index.CachedDuplicates}
+	return &policyValidator{Validator: v, reader: cached}
 }
 
 // ValidateCreate validates a new TalosMachine.

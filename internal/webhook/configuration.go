@@ -3,6 +3,7 @@ package webhook
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
@@ -12,6 +13,8 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/rules"
+	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/validation"
 )
 
@@ -31,12 +34,24 @@ func (v *machineValidator) validateConfig(ctx context.Context, before, m *v1alph
 	if err != nil || c == nil || isComposed(m) {
 		return all, err
 	}
-	from := validation.State{}
-	if before != nil {
-		from = validation.State{Cluster: c, Machines: []*v1alpha1.TalosMachine{before}}
-	}
-	report := v.configs.Review(ctx, from, validation.State{Cluster: c, Machines: []*v1alpha1.TalosMachine{m}})
+	report := v.review(ctx, c, before, m)
 	return append(all, report.Warnings()...), report.Err()
+}
+
+// review applies the validation rules to a machine among its peers. It returns the findings for that machine, and all refusals.
+func (v *machineValidator) review(ctx context.Context, c *v1alpha1.TalosCluster, before, m *v1alpha1.TalosMachine) validation.Report {
+	peers := slices.DeleteFunc(survey.SmallCluster(ctx, v.machines, client.ObjectKeyFromObject(c)), func(o *v1alpha1.TalosMachine) bool {
+		return o.GetName() == m.GetName()
+	})
+	from := validation.State{Cluster: c, Machines: peers}
+	switch {
+	case before != nil:
+		from.Machines = append(slices.Clone(peers), before)
+	case len(peers) == 0:
+		from.Cluster = nil
+	}
+	report := v.configs.Review(ctx, from, validation.State{Cluster: c, Machines: append([]*v1alpha1.TalosMachine{m}, peers...)})
+	return slices.DeleteFunc(report, func(f rules.Finding) bool { return f.Machine != m.GetName() && f.Result != rules.Refused })
 }
 
 // isComposed reports whether a topology has composed an object. The validation rules were then applied to the whole topology. They must

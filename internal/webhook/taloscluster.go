@@ -4,14 +4,19 @@ import (
 	"context"
 
 	"k8s.io/apimachinery/pkg/api/equality"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/deleteguard"
+	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/validation"
 )
 
-type clusterValidator struct{ configs *validation.Validator }
+type clusterValidator struct {
+	configs *validation.Validator
+	reader  client.Reader
+}
 
 // ValidateCreate rejects a cluster whose configuration would be invalid for its machines.
 func (v *clusterValidator) ValidateCreate(ctx context.Context, c *v1alpha1.TalosCluster) (admission.Warnings, error) {
@@ -32,7 +37,8 @@ func (v *clusterValidator) validate(ctx context.Context, before, c *v1alpha1.Tal
 	if err != nil || isComposed(c) || (before != nil && equality.Semantic.DeepEqual(before.Spec.ForProvider, c.Spec.ForProvider)) {
 		return warnings, err
 	}
-	report := v.configs.Review(ctx, validation.State{Cluster: before}, validation.State{Cluster: c})
+	machines := survey.SmallCluster(ctx, v.reader, client.ObjectKeyFromObject(c))
+	report := v.configs.Review(ctx, validation.State{Cluster: before, Machines: machines}, validation.State{Cluster: c, Machines: machines})
 	return append(warnings, report.Warnings()...), report.Err()
 }
 

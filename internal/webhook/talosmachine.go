@@ -29,6 +29,8 @@ type machineValidator struct {
 	configs *validation.Validator
 	reader  client.Reader
 	survey  objectSurveyor
+	// machines lists the TalosMachines of a cluster.
+	machines client.Reader
 	// findDuplicates returns the names of other TalosMachines that refer to the same machine.
 	findDuplicates func(context.Context, *v1alpha1.TalosMachine) ([]string, error)
 }

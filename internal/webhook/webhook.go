@@ -27,7 +27,7 @@ func Setup(mgr ctrl.Manager, reader client.Reader) error {
 	if err != nil {
 		return fmt.Errorf("cannot set up the TalosMachine webhook: %w", err)
 	}
-	err = ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosCluster{}).WithValidator(&clusterValidator{configs: j}).Complete()
+	err = ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosCluster{}).WithValidator(&clusterValidator{configs: j, reader: reader}).Complete()
 	if err != nil {
 		return fmt.Errorf("cannot set up the TalosCluster webhook: %w", err)
 	}

@@ -179,6 +179,7 @@ var layout = map[string]layer{
 	"package": {},
 	"internal/webhook": {
 		imports: []string{
+			"internal/decide/rules",
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/approval", "internal/decide/deleteguard",
 			"internal/decide/facts", "internal/decide/guard", "internal/decide/machinepolicy", "internal/decide/operation",
 			"internal/machineclass", "internal/spec", "internal/survey", "internal/topology/roster", "internal/validation",
