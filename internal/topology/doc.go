@@ -5,7 +5,7 @@
 // shrinks only on request. A request is processed in three stages:
 //
 //	request.go                parses and validates the spec and the observed resources into Facts
-//	decide.go, gate.go        compute a Plan from the Facts, without side effects
+//	plan.go, removal.go       compute a Plan from the Facts, without side effects
 //	render.go, conditions.go  build the objects, readiness and conditions of the response
 //
 // While the spec is invalid, all observed resources stay desired and unchanged. Only behavior that does not depend on the spec continues,
@@ -40,9 +40,9 @@
 // A pool or control plane with from.class gets one VM for each machine:
 //
 //	class.go, record.go       read the classes, and the VMs with the record that keeps each of them unchanged
-//	member.go                 lists a machine once its VM has an address, and approves it once a Usage protects the VM
-//	scale.go, repair.go       add VMs, and request the removal of surplus, outdated and dead machines
-//	vm.go                     deletes the Usage and then the VM after the TalosMachine is gone
+//	vmapproval.go             lists a machine once its VM has an address, and approves it once a Usage protects the VM
+//	scale*.go, replace.go     add VMs, and request the removal of surplus, outdated and dead machines
+//	vmdeletion.go             deletes the Usage and then the VM after the TalosMachine is gone
 //	endpoint.go               composes the endpoint resources of the class
 //
 // The function keeps no state, and Crossplane may stop between any two writes. Each step therefore waits until the result of the

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
@@ -97,43 +96,4 @@ func (f Facts) mayBeEtcdMember(m *Member) bool {
 	}
 
 	return len(c.EtcdMachines) == 0 || slices.Contains(c.EtcdMachines, "") || slices.Contains(c.EtcdMachines, machineName(f, m.Name))
-}
-
-// renderVMs adds the VMs and the Usages that keep each of them until its TalosMachine is gone.
-func renderVMs(f Facts, p Plan, objects map[string]object) error {
-	for _, v := range p.VMs {
-		if !v.KeepVM {
-			if v.KeepUsage {
-				objects[prefixVMUsage+v.Name] = object{renderKeptUsage(f, f.Usages[prefixVMUsage+v.Name]), true}
-			}
-
-			continue
-		}
-
-		record, name := v.Record, machineName(f, v.Name)
-		record.History = History{Phase: v.Phase, WasAttached: record.WasAttached || v.Phase == Attached, WasReady: v.wasReady()}
-
-		u, err := renderRecorded(f, name, record, map[string]string{topology.LabelMachine: v.Name})
-		if err != nil {
-			return err
-		}
-
-		objects[prefixVM+v.Name] = object{u, v.VM != nil && v.Report.Waiting == ""}
-
-		if v.KeepUsage {
-			usage := renderDependency(f, name+"-vm", u, record, v1alpha1.TalosMachineKind, name)
-			objects[prefixVMUsage+v.Name] = object{usage, f.isVMProtected(v.Member)}
-		}
-	}
-
-	return nil
-}
-
-// resource identifies the VM as <kind>/<name>.
-func (m *Member) resource(f Facts) string {
-	if m.VM == nil && !m.New {
-		return m.Machine.VM
-	}
-
-	return m.Record.kind().Kind + "/" + machineName(f, m.Name)
 }
