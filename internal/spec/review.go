@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"maps"
 	"net/netip"
+	"net/url"
 	"slices"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -18,6 +19,9 @@ func Describe(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, in machineconf
 	d := rules.Machine{
 		Settings: settings, Name: m.GetName(), IsWorker: m.Spec.ForProvider.Role == v1alpha1.RoleWorker, Address: addressOf(m),
 		TalosVersion: in.TalosVersion, IsApproved: m.Spec.ForProvider.Approved, Installer: Installer(c, m, "").Image,
+	}
+	if endpoint, err := url.Parse(c.Spec.ForProvider.Endpoint); err == nil {
+		d.Endpoint, _ = netip.ParseAddr(endpoint.Hostname())
 	}
 	if err != nil || len(in.Patches) == 0 {
 		return d, err

@@ -59,7 +59,7 @@ func (e *external) install(ctx context.Context, mg *v1alpha1.TalosMachine) error
 		return err
 	}
 	if e.subject(mg).JoinsWithTaint() {
-		in.OutdatedNode = rejoin.NodeName(m)
+		in.OutdatedNode = rejoin.NodeName(f, m)
 	}
 	if err := e.actor.FirstConfig(ctx, mg, e.clients, in); err != nil {
 		if slices.Contains(bootErrors, talos.ClassOf(err)) {

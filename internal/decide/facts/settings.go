@@ -1,6 +1,9 @@
 package facts
 
-import "net/netip"
+import (
+	"net/netip"
+	"strings"
+)
 
 // Settings are the values of a machine configuration that the validation rules read. Both configuration forms give the same result.
 type Settings struct {
@@ -8,9 +11,10 @@ type Settings struct {
 	DNSDomain              string
 	// KubePrismPort is 0 if KubePrism is disabled.
 	KubePrismPort int
-	// Hostname is empty if DHCP, the platform or Talos sets it.
-	Hostname string
-	Network  Network
+	// Hostname is empty if DHCP, the platform or Talos sets it. RegistersFQDN is true if the Node name includes its domain.
+	Hostname      string
+	RegistersFQDN bool
+	Network       Network
 	// Labels has the keys of the labels that the machine sets on its own Node. HasTaints is true if it also sets taints.
 	Labels    []string
 	HasTaints bool
@@ -18,6 +22,14 @@ type Settings struct {
 	Partitions []string
 	// ExperimentalEtcdArgs are the etcd flags that etcd 3.7 does not have.
 	ExperimentalEtcdArgs []string
+}
+
+// NodeName returns the name that the kubelet registers, or an empty string if the configuration has no hostname.
+func (s Settings) NodeName() string {
+	if label, _, _ := strings.Cut(s.Hostname, "."); !s.RegistersFQDN {
+		return label
+	}
+	return s.Hostname
 }
 
 // A Reference is a text in a patch that looks like a variable, and has reached the configuration unchanged.

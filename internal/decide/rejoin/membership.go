@@ -56,7 +56,10 @@ func uuidOf(m facts.Machine) string {
 	return cmp.Or(guard.Pinned(m), strings.ToLower(live.UUID))
 }
 
-// NodeName returns the name of the Node that the kubelet of a former member adopts, or an empty string if none is known.
-func NodeName(m facts.Machine) string {
+// NodeName returns the name of the Node that the kubelet of a former member adopts. It is empty if none is known, or none can exist yet.
+func NodeName(f facts.Cluster, m facts.Machine) string {
+	if node, _ := m.Node.Get(); f.Bootstrapped == "" {
+		return node.Name
+	}
 	return cmp.Or(append([]string{m.Nodename}, m.LeftoverNodes...)...)
 }

@@ -12,8 +12,11 @@ func TestNodeName(t *testing.T) {
 		"recorded": {Nodename: "recorded", LeftoverNodes: []string{"other"}},
 		"leftover": {LeftoverNodes: []string{"leftover"}},
 	} {
-		if got := NodeName(m); got != want {
+		if got := NodeName(facts.Cluster{Bootstrapped: "uuid"}, m); got != want {
 			t.Errorf("NodeName(): got %q, want %q", got, want)
+		}
+		if got := NodeName(facts.Cluster{}, m); got != "" {
+			t.Errorf("NodeName() before the bootstrap: got %q, whose taint would wait for an API that does not exist", got)
 		}
 	}
 }

@@ -76,6 +76,24 @@ func addressInClusterNetwork(c Change) string {
 	return ""
 }
 
+func endpointInClusterNetwork(c Change) string {
+	if !slices.ContainsFunc(slices.Concat(c.PodCIDRs, c.ServiceCIDRs), func(p netip.Prefix) bool { return p.Contains(c.Endpoint) }) {
+		return ""
+	}
+	return fmt.Sprintf("The endpoint %s is inside the pod network or the Service network, so a pod or a Service can take its address. Use "+
+		"another endpoint, or set network of a new cluster to free ranges", c.Endpoint)
+}
+
+func addressFamily(c Change) string {
+	hasFamily := func(p netip.Prefix) bool { return p.Addr().Is4() == c.Address.Is4() }
+	if !c.Address.IsValid() || len(c.ServiceCIDRs) == 0 || c.IsPartial || slices.ContainsFunc(c.ServiceCIDRs, hasFamily) ||
+		slices.ContainsFunc(staticAddresses(c.Network), func(ip netip.Addr) bool { return ip.Is4() != c.Address.Is4() }) {
+		return ""
+	}
+	return fmt.Sprintf("The Node needs an address of the same IP family as the Service network %v, and address has the other family. Set "+
+		"network.podCIDRs and network.serviceCIDRs of a new cluster, unless the machine has addresses of both families", c.ServiceCIDRs)
+}
+
 func addressIsVirtualIP(c Change) string {
 	if !c.peers.virtualIPs[c.Address] {
 		return ""

@@ -20,7 +20,7 @@ func missingSubstitute(c Change) string {
 
 func unknownVariable(c Change) string {
 	for _, r := range c.References {
-		if strings.HasPrefix(r.Text, "${") != slices.Contains(c.Variables, r.Name) {
+		if strings.HasPrefix(r.Text, "${") != slices.Contains(c.Variables, r.Name) || r.Name == "MachineConfig" {
 			return fmt.Sprintf("The text %s in %s reaches the machine unchanged. For a variable, write ${%s}, define it in vars, and set "+
 				"substitute: true on the patch", r.Text, r.Patch, r.Name)
 		}
@@ -54,6 +54,13 @@ func patchedInstaller(c Change) string {
 		return ""
 	}
 	return installer.PatchNotice
+}
+
+func installerTag(c Change) string {
+	if _, err := installer.Select(installer.Spec{Version: c.TalosVersion, Image: c.Installer}, installer.Running{IsInstalled: true}); err != nil {
+		return "No upgrade can start, because " + err.Error()
+	}
+	return ""
 }
 
 func invalidWithoutPatch(c Change) string {

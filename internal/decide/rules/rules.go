@@ -27,9 +27,9 @@ type Machine struct {
 
 	Name                 string
 	IsWorker, IsApproved bool
-	// Address is invalid for a DNS name, and for a sample.
-	Address      netip.Addr
-	TalosVersion string
+	// Address and Endpoint are invalid for a DNS name. Address is also invalid for a sample.
+	Address, Endpoint netip.Addr
+	TalosVersion      string
 	// IsSample is true for a placeholder whose name and address are not known yet.
 	IsSample bool
 	// IsPartial is true if the configuration lacks patches that were not available.

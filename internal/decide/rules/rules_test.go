@@ -55,7 +55,13 @@ func TestRules(t *testing.T) {
 		"UnreadableConfirmed": {func(c *Change) {
 			c.Previous, c.IsUnreadable, c.AllowsNetworkChange, c.Address = nil, true, true, inside
 		}, "UnknownNetworks Warning, AddressInClusterNetwork Warning"},
-		"OldTag":              {func(c *Change) { c.Installer, c.TalosVersion = "example.org/installer:v1.13.9", "v1.13.10" }, "InstallerTag Blocked"},
+		"OldTag":              {func(c *Change) { c.Installer, c.TalosVersion = "example.org/installer:v1.13.9", "v1.13.10" }, "InstallerTag Warning"},
+		"Endpoint":            {func(c *Change) { c.Endpoint = inside }, "EndpointInClusterNetwork Warning"},
+		"IPv6":                {func(c *Change) { c.Address, c.Previous = netip.MustParseAddr("2001:db8::1"), nil }, "AddressFamily Warning"},
+		"DualStack":           {func(c *Change) { c.Address, c.Network.Links = netip.MustParseAddr("2001:db8::1"), static(own).Links }, ""},
+		"NewDomain":           {func(c *Change) { c.Hostname = "a.example.org" }, ""},
+		"DomainInNodeName":    {func(c *Change) { c.Hostname, c.RegistersFQDN = "a.example.org", true }, "HostnameChange Warning"},
+		"Template":            {refers("{{ .MachineConfig.Name }}", "MachineConfig"), "UnknownVariable Warning"},
 		"OnlyIPv6":            {func(c *Change) { c.Network = facts.Network{Links: []facts.LinkSpec{{HasDHCP: true, IsIPv6Only: true}}} }, "NoAddress Warning"},
 		"Literal":             {refers("${link}", "link"), "MissingSubstitute Refused"},
 		"Undefined":           {refers("${GATEWAY}", "GATEWAY"), "UnknownVariable Warning"},

@@ -39,12 +39,8 @@ var Table = []Rule{
 		Summary: "A control plane with an experimental etcd flag is upgraded to a Talos version with another etcd minor version.",
 	},
 	{
-		Name: "InstallerTag", Result: Blocked, IsTransition: true, check: installerTag,
-		Summary: "`versions.talos` changes, and `installer.image` has another tag.",
-	},
-	{
 		Name: "HostnameChange", Result: Warning, IsTransition: true, check: hostnameChange,
-		Summary: "A running machine gets another hostname.",
+		Summary: "The Node of a running machine gets another name, from its hostname or from `registerWithFQDN`.",
 	},
 	{
 		Name: "AddressChange", Result: Warning, IsTransition: true, check: addressChange,
@@ -53,6 +49,14 @@ var Table = []Rule{
 	{
 		Name: "NoAddress", Result: Warning, check: noAddress,
 		Summary: "A link document turns off the default DHCP client, and no link has DHCP or an address.",
+	},
+	{
+		Name: "AddressFamily", Result: Warning, check: addressFamily,
+		Summary: "`address` is IPv6 and the Service network is only IPv4, or the reverse.",
+	},
+	{
+		Name: "EndpointInClusterNetwork", Result: Warning, check: endpointInClusterNetwork,
+		Summary: "`endpoint` is inside the pod network or the Service network.",
 	},
 	{
 		Name: "OtherStaticAddress", Result: Warning, check: otherStaticAddress,
@@ -68,7 +72,8 @@ var Table = []Rule{
 	},
 	{
 		Name: "UnknownVariable", Result: Warning, check: unknownVariable,
-		Summary: "A patch has `$name` or `{{ .name }}` for a defined variable, or `${name}` for an undefined one without `substitute: true`.",
+		Summary: "A patch has `$name` or `{{ .name }}` for a defined variable, or `${name}` for an undefined one without `substitute: true`. " +
+			"It may also have a talhelper template such as `{{ .MachineConfig.Name }}`.",
 	},
 	{
 		Name: "WorkerNodeMetadata", Result: Warning, check: workerNodeMetadata,
@@ -81,6 +86,10 @@ var Table = []Rule{
 	{
 		Name: "PatchedInstaller", Result: Warning, check: patchedInstaller,
 		Summary: "A patch sets the installer image.",
+	},
+	{
+		Name: "InstallerTag", Result: Warning, check: installerTag,
+		Summary: "The tag of `installer.image` is not `versions.talos`.",
 	},
 	{
 		Name: "InvalidWithoutPatch", Result: Warning, check: invalidWithoutPatch,

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 )
 
@@ -42,14 +41,6 @@ func unknownNetworks(c Change) string {
 		"or KubePrism. Remove the unknown settings with talosctl edit machineconfig. " + confirmNetworkChange
 }
 
-func installerTag(c Change) string {
-	desired := installer.Spec{Version: c.TalosVersion, Image: c.Installer}
-	if _, err := installer.Select(desired, installer.Running{IsInstalled: true}); err != nil && c.TalosVersion != c.Previous.TalosVersion {
-		return "The upgrade stops, because " + err.Error()
-	}
-	return ""
-}
-
 func partitionChange(c Change) string {
 	for _, name := range slices.Concat(c.Partitions, c.Previous.Partitions) {
 		if slices.Contains(c.Partitions, name) != slices.Contains(c.Previous.Partitions, name) {
@@ -69,12 +60,12 @@ func experimentalEtcdArgs(c Change) string {
 }
 
 func hostnameChange(c Change) string {
-	if c.IsSample || c.Hostname == c.Previous.Hostname {
+	if c.IsSample || c.NodeName() == c.Previous.NodeName() {
 		return ""
 	}
-	return fmt.Sprintf("The hostname changes from %s. The old Node is drained, and the kubelet registers a new Node without the "+
+	return fmt.Sprintf("The Node name changes from %s. The old Node is drained, and the kubelet registers a new Node without the "+
 		"local volumes. Restore hostname, or remove the machine and add it again with the new name",
-		cmp.Or(c.Previous.Hostname, "that of the platform"))
+		cmp.Or(c.Previous.NodeName(), "that of the platform"))
 }
 
 func addressChange(c Change) string {

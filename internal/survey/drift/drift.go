@@ -268,11 +268,11 @@ func (c *comparison) setDifference(active machineconfig.Comparison, desired, run
 	config.Irreversible = !upgrade.SameMinor(machineconfig.APIServerVersion(running), machineconfig.APIServerVersion(desired))
 }
 
-// replacesNode reports whether the kubelet may register another Node. A Node that several machines share is never drained, and a new
-// hostname is the correction for it.
+// replacesNode reports whether the kubelet may register another Node. A Node that may belong to another machine is never drained, and a
+// new hostname is the correction for it.
 func (c *comparison) replacesNode(desired, running []byte) bool {
 	m, _ := c.Facts.Machine(facts.MachineID(c.Machine.GetUID()))
-	to, _ := machineconfig.Identify(desired) // The comparison has parsed both.
-	from, _ := machineconfig.Identify(running)
-	return to.Hostname != from.Hostname && len(m.SameNodename) == 0
+	to, _ := machineconfig.SettingsOf(desired)
+	from, _ := machineconfig.SettingsOf(running) // An unreadable name counts as a change.
+	return to.NodeName() != from.NodeName() && len(m.SameNodename)+len(m.LeftoverNodes) == 0
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/redact"
 )
 
-// anyReference matches ${name}, $name and {{ .name }}.
-var anyReference = regexp.MustCompile(`\$\{([A-Za-z_]\w{0,62})\}|\$([A-Za-z_]\w{0,62})|\{\{ ?\.([A-Za-z_]\w{0,62}) ?\}\}`)
+// anyReference matches ${name}, $name and {{ .name }}, which may select fields.
+var anyReference = regexp.MustCompile(`\$\{([A-Za-z_]\w{0,62})\}|\$([A-Za-z_]\w{0,62})|\{\{ ?\.([A-Za-z_]\w{0,62})[.\w]{0,99} ?\}\}`)
 
 // embedded lists the fields whose content is for another program, which may have its own variables.
 var embedded = []string{

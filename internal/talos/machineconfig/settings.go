@@ -29,6 +29,7 @@ func SettingsOf(data []byte) (facts.Settings, error) {
 	}
 	if node := c.K8sNodeConfig(); node != nil {
 		s.Labels, s.HasTaints = slices.Sorted(maps.Keys(node.Labels())), len(node.Taints()) > 0
+		s.RegistersFQDN = node.RegisterWithFQDN()
 	}
 	for _, name := range config.PromotableSystemVolumeNames {
 		if v, exists := c.Volumes().ByName(name); exists && block.ProvisioningRequested(v.Provisioning()) {
