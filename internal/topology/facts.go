@@ -12,6 +12,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/approval"
 	"github.com/maesh/provider-ichor/internal/machineclass"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
@@ -163,6 +164,7 @@ type Machine struct {
 	Pool     string
 	Created  time.Time
 	Approved bool
+	Identity approval.Identity
 	// Referenced is true while the topology has a resource reference to the machine. Crossplane deletes referenced resources that are not
 	// desired.
 	Referenced bool

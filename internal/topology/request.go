@@ -19,6 +19,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
@@ -337,6 +338,7 @@ func machineOf(name string, s *structpb.Struct) (Machine, error) {
 		Pool:       o.GetLabels()[topology.LabelPool],
 		Created:    o.GetCreationTimestamp().Time,
 		Approved:   o.Spec.ForProvider.Approved,
+		Identity:   identify.Of(o.Spec.ForProvider),
 		Deleting:   o.GetDeletionTimestamp() != nil,
 		Allowed:    o.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true",
 		Ready:      conditionOf(o, xpv2.TypeReady),

@@ -17,6 +17,8 @@ import (
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/approval"
+	"github.com/maesh/provider-ichor/internal/identify"
+	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
 // The matchConditions in package/webhooks.yaml use the API server's authorizer to check whether a writer may approve machines, because
@@ -132,14 +134,7 @@ func (d *document) namespace() string {
 func (d *document) approvedMachines() []approval.Machine {
 	var out []approval.Machine
 	if p := d.Spec.ForProvider; p != nil && p.Approved {
-		m := approval.Machine{
-			Name:               d.Metadata.Name,
-			Role:               string(p.Role),
-			Address:            p.Address,
-			UUID:               p.UUID,
-			Fingerprint:        p.MaintenanceFingerprint,
-			MaintenanceAddress: p.MaintenanceAddress, HardwareAddress: p.HardwareAddress,
-		}
+		m := approval.Machine{Name: d.Metadata.Name, Role: string(p.Role), Identity: identify.Of(*p)}
 		if p.ClusterRef != nil {
 			m.Cluster = p.ClusterRef.Name
 		}
@@ -147,21 +142,13 @@ func (d *document) approvedMachines() []approval.Machine {
 	}
 	for _, m := range d.Spec.Machines {
 		if m.Approved {
-			out = append(out, approval.Machine{
-				Name: m.Name, Address: m.Address, UUID: m.UUID, Fingerprint: m.MaintenanceFingerprint,
-				MaintenanceAddress: m.MaintenanceAddress, HardwareAddress: m.HardwareAddress,
-			})
+			out = append(out, approval.Machine{Name: m.Name, Identity: identify.Of(roster.FromInventory(topology.Pool{}, m).Parameters)})
 		}
 	}
-	for _, l := range d.machineLists() {
-		for _, m := range l.machines {
-			if m.Approved {
-				out = append(out, approval.Machine{
-					Name: m.Name, Cluster: d.Spec.ClaimRef.Namespace + "/" + d.Spec.ClaimRef.Name, Role: string(l.role),
-					Address: m.Address, UUID: m.UUID, Fingerprint: m.MaintenanceFingerprint,
-					MaintenanceAddress: m.MaintenanceAddress, HardwareAddress: m.HardwareAddress,
-				})
-			}
+	for _, m := range roster.List(topology.TalosTopologySpec{ControlPlanes: d.Spec.ControlPlanes, Pools: d.Spec.Pools}) {
+		if m.Parameters.Approved {
+			cluster := d.Spec.ClaimRef.Namespace + "/" + d.Spec.ClaimRef.Name
+			out = append(out, approval.Machine{Name: m.Name, Cluster: cluster, Role: string(m.Role), Identity: identify.Of(m.Parameters)})
 		}
 	}
 	return out

@@ -10,7 +10,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/machinepolicy"
-	"github.com/maesh/provider-ichor/internal/spec"
+	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -32,7 +32,7 @@ func (v *policyValidator) ValidateCreate(ctx context.Context, m *v1alpha1.TalosM
 
 // ValidateUpdate rejects a change of an address or a pin that violates a machine policy.
 func (v *policyValidator) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
-	if spec.IdentityOf(before.Spec.ForProvider) != spec.IdentityOf(m.Spec.ForProvider) && !isBeingRemoved(before) {
+	if identify.Of(before.Spec.ForProvider) != identify.Of(m.Spec.ForProvider) && !isBeingRemoved(before) {
 		if err := v.check(ctx, m); err != nil {
 			return nil, err
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/machinepolicy"
-	"github.com/maesh/provider-ichor/internal/spec"
+	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -24,7 +24,7 @@ func (e *external) checkMayReceive(ctx context.Context, mg *v1alpha1.TalosMachin
 	}
 	p, known := now.Spec.ForProvider, mg.Spec.ForProvider
 	if now.GetUID() != mg.GetUID() || !p.Approved || now.ClusterName() != mg.ClusterName() || p.Role != known.Role ||
-		spec.IdentityOf(p) != spec.IdentityOf(known) {
+		identify.Of(p) != identify.Of(known) {
 		return fmt.Errorf("TalosMachine %q was modified before its configuration was applied; retrying", mg.GetName())
 	}
 	policies, machine, err := survey.PolicyInputs(ctx, e.reader, now)

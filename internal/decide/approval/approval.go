@@ -10,8 +10,28 @@ type Machine struct {
 	Cluster string
 	// Role is the machine role: control plane or worker.
 	Role string
-	// The remaining fields are the values in the spec.
-	Address, MaintenanceAddress, UUID, HardwareAddress, Fingerprint string
+	Identity
+}
+
+// An Identity holds the fields that determine which machine receives a configuration.
+type Identity struct {
+	Address, UUID, MaintenanceFingerprint, MaintenanceAddress, HardwareAddress string
+}
+
+// Difference returns the API name and both values of the first field that differs. The name is empty if the identities are equal.
+func (i Identity) Difference(other Identity) (field, own, others string) {
+	for _, f := range [][3]string{
+		{"address", i.Address, other.Address},
+		{"uuid", i.UUID, other.UUID},
+		{"maintenanceFingerprint", i.MaintenanceFingerprint, other.MaintenanceFingerprint},
+		{"maintenanceAddress", i.MaintenanceAddress, other.MaintenanceAddress},
+		{"hardwareAddress", i.HardwareAddress, other.HardwareAddress},
+	} {
+		if f[1] != f[2] {
+			return f[0], f[1], f[2]
+		}
+	}
+	return "", "", ""
 }
 
 // An Origin identifies the kind of writer.

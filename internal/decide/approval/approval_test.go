@@ -1,15 +1,17 @@
 package approval
 
 import (
+	"reflect"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 )
 
 var (
-	one    = Machine{Name: "cp-1", Cluster: "prod", Role: "controlplane", Address: "192.0.2.11"}
-	moved  = Machine{Name: "cp-1", Cluster: "prod", Role: "controlplane", Address: "198.51.100.66"}
-	second = Machine{Name: "cp-2", Cluster: "prod", Role: "controlplane", Address: "192.0.2.12"}
+	one    = Machine{Name: "cp-1", Cluster: "prod", Role: "controlplane", Identity: Identity{Address: "192.0.2.11"}}
+	moved  = Machine{Name: "cp-1", Cluster: "prod", Role: "controlplane", Identity: Identity{Address: "198.51.100.66"}}
+	second = Machine{Name: "cp-2", Cluster: "prod", Role: "controlplane", Identity: Identity{Address: "192.0.2.12"}}
 )
 
 func TestEvaluate(t *testing.T) {
@@ -67,7 +69,7 @@ func TestEvaluate(t *testing.T) {
 				Before: []Machine{one, second},
 				After: []Machine{
 					with(func(m *Machine) { m.Address = second.Address }),
-					{Name: "cp-2", Cluster: "prod", Role: "controlplane", Address: one.Address},
+					{Name: "cp-2", Cluster: "prod", Role: "controlplane", Identity: Identity{Address: one.Address}},
 				},
 			},
 			want: answer{Unauthorized, with(func(m *Machine) { m.Address = second.Address })},
@@ -85,7 +87,7 @@ func TestEvaluate(t *testing.T) {
 			reason: "The same holds for the certificate.",
 			write: Write{
 				Origin: Direct,
-				Before: []Machine{with(func(m *Machine) { m.Fingerprint = "a" })},
+				Before: []Machine{with(func(m *Machine) { m.MaintenanceFingerprint = "a" })},
 				After:  []Machine{one},
 			},
 			want: answer{Unauthorized, one},
@@ -163,5 +165,18 @@ func TestEvaluate(t *testing.T) {
 				t.Errorf("\n%s\nJudge(...): -want, +got:\n%s", tc.reason, diff)
 			}
 		})
+	}
+}
+
+func TestDifferenceCoversEveryField(t *testing.T) {
+	for i := range reflect.TypeFor[Identity]().NumField() {
+		changed, want := Identity{}, reflect.TypeFor[Identity]().Field(i).Name
+		reflect.ValueOf(&changed).Elem().Field(i).SetString("value")
+		if field, own, other := changed.Difference(Identity{}); !strings.EqualFold(field, want) || own != "value" || other != "" {
+			t.Errorf("%s: got %q, %q, %q", want, field, own, other)
+		}
+		if field, _, _ := changed.Difference(changed); field != "" {
+			t.Errorf("%s: equal identities differ in %s", want, field)
+		}
 	}
 }

@@ -179,10 +179,10 @@ var layout = map[string]layer{
 	"package": {},
 	"internal/webhook": {
 		imports: []string{
-			"internal/decide/rules",
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/approval", "internal/decide/deleteguard",
 			"internal/decide/facts", "internal/decide/guard", "internal/decide/machinepolicy", "internal/decide/operation",
-			"internal/machineclass", "internal/spec", "internal/survey", "internal/topology/roster", "internal/validation",
+			"internal/decide/rules", "internal/identify", "internal/machineclass", "internal/spec", "internal/survey",
+			"internal/topology/roster", "internal/validation",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -240,10 +240,10 @@ var layout = map[string]layer{
 			"internal/controller/wiring", "internal/decide/configure", "internal/decide/deleteguard", "internal/decide/etcd",
 			"internal/decide/facts", "internal/decide/guard", "internal/decide/install", "internal/decide/machinepolicy",
 			"internal/decide/rejoin", "internal/decide/removal", "internal/decide/rollout", "internal/decide/step",
-			"internal/decide/upgrade", "internal/decide/volume", "internal/disruption", "internal/eviction", "internal/imagefactory",
-			"internal/kube/clusterlock", "internal/kube/conditions", "internal/kube/optimistic", "internal/kube/requeue",
-			"internal/kube/shard", "internal/metrics", "internal/spec", "internal/survey", "internal/survey/drift", "internal/talos",
-			"internal/talos/machineconfig",
+			"internal/decide/upgrade", "internal/decide/volume", "internal/disruption", "internal/eviction", "internal/identify",
+			"internal/imagefactory", "internal/kube/clusterlock", "internal/kube/conditions", "internal/kube/optimistic",
+			"internal/kube/requeue", "internal/kube/shard", "internal/metrics", "internal/spec", "internal/survey", "internal/survey/drift",
+			"internal/talos", "internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
@@ -399,10 +399,14 @@ var layout = map[string]layer{
 	"apis/topology/v1alpha1": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/topology": {
 		imports: []string{
-			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/machineclass", "internal/schedule", "internal/talos/address",
-			"internal/topology/roster",
+			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/approval", "internal/identify",
+			"internal/machineclass", "internal/schedule", "internal/talos/address", "internal/topology/roster",
 		},
 		never: noReconcile,
+	},
+	"internal/identify": {
+		imports: []string{"apis/v1alpha1", "internal/decide/approval"},
+		never:   both(noTalosAPI, noReconcile),
 	},
 	"internal/machineclass": {
 		imports: []string{"apis/topology/v1alpha1", "apis/v1alpha1", "internal/talos/address"},
