@@ -27,6 +27,11 @@ type Problem struct {
 
 func (p *Problem) Error() string { return p.Message }
 
+// Invalid returns the Problem for an error in a class.
+func Invalid(err error) *Problem {
+	return &Problem{topology.ReasonTemplateInvalid, err.Error() + ". An administrator must correct the class"}
+}
+
 // A Use is a class together with the cluster and the parameters of one pool or control plane.
 type Use struct {
 	// Class is approved, and allows the namespace.

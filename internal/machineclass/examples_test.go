@@ -12,6 +12,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/machineclass"
 )
 
@@ -22,7 +23,7 @@ type exampleCase struct {
 	rendered []string
 	// starting, running and failed are merged into the rendered VM.
 	starting, running, failed string
-	want                      machineclass.Report
+	want                      planner.Report
 	wantError                 string
 	// endpoint is merged into the rendered endpoint resources.
 	endpoint, wantURL string
@@ -51,7 +52,7 @@ status:
     networkInterfaceNames: [lo, bond0, flannel.1, ens18, cni0]
     macAddresses: ["00:00:00:00:00:00", "3A:00:00:00:00:01", "3A:00:00:00:00:02", "BC:24:11:00:53:01", "3A:00:00:00:00:03"]
     ipv4Addresses: [[127.0.0.1, 169.254.116.108], [], [10.244.0.0], [192.0.2.11, 192.0.2.50], [10.244.0.1]]`,
-	want:   machineclass.Report{Address: "192.0.2.11", UUID: exampleUUID, HardwareAddress: "bc:24:11:00:53:01"},
+	want:   planner.Report{Address: "192.0.2.11", UUID: exampleUUID, HardwareAddress: "bc:24:11:00:53:01"},
 	failed: exampleFailed, wantError: "no capacity",
 	wantURL: "https://prod.team-a.k8s.example.org:6443",
 }, {
@@ -65,7 +66,7 @@ status: {printableStatus: Provisioning}`,
 metadata: {namespace: team-a}
 spec: {template: {spec: {domain: {firmware: {uuid: ` + exampleUUID + `}}}}}
 status: {printableStatus: Running, created: true, conditions: [{type: Ready, status: "False"}]}`,
-	want:   machineclass.Report{Address: "dev-cp-1.dev-endpoint-vms.team-a.svc", UUID: exampleUUID},
+	want:   planner.Report{Address: "dev-cp-1.dev-endpoint-vms.team-a.svc", UUID: exampleUUID},
 	failed: `status: {printableStatus: ErrorUnschedulable}`, wantError: "ErrorUnschedulable",
 	endpoint: `api: {status: {loadBalancer: {ingress: [{ip: 192.0.2.10}]}}}`, wantURL: "https://192.0.2.10:6443",
 }, {
@@ -78,7 +79,7 @@ status:
     status: running
     ipv4Address: 203.0.113.7
     network: [{networkId: 1000003, ip: 10.0.1.2, macAddress: "86:00:00:00:53:01"}]`,
-	want:   machineclass.Report{Address: "10.0.1.2", HardwareAddress: "86:00:00:00:53:01"},
+	want:   planner.Report{Address: "10.0.1.2", HardwareAddress: "86:00:00:00:53:01"},
 	failed: exampleFailed, wantError: "no capacity",
 	endpoint: `lb: {status: {atProvider: {ipv4: 203.0.113.10}}}`, wantURL: "https://203.0.113.10:6443",
 }}
@@ -118,7 +119,7 @@ func TestExampleClassesReadVMs(t *testing.T) {
 	for _, tc := range exampleCases {
 		t.Run(tc.class, func(t *testing.T) {
 			use, vm := renderExample(t, tc)
-			read := func(state string) machineclass.Report {
+			read := func(state string) planner.Report {
 				return machineclass.Read(use.Class.Spec.VM.VMExpressions, withExampleState(t, vm, state))
 			}
 			for _, state := range []string{"", tc.starting} {

@@ -11,6 +11,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/planner"
 )
 
 const baseClass = `
@@ -163,16 +164,16 @@ func TestRead(t *testing.T) {
 
 	for name, tc := range map[string]struct {
 		vm   string
-		want Report
+		want planner.Report
 	}{
-		"Ready":     {"{ip: 192.0.2.1, up: true, uuid: " + strings.ToUpper(uuid) + "}", Report{Address: "192.0.2.1", UUID: uuid}},
-		"NotReady":  {"{ip: 192.0.2.1, up: false, uuid: " + uuid + "}", Report{Address: "192.0.2.1", UUID: uuid, Waiting: "it is not ready"}},
-		"NoUUID":    {"{ip: 192.0.2.1, up: true, uuid: ''}", Report{Address: "192.0.2.1", Waiting: "it reports no UUID"}},
-		"LinkLocal": {"{ip: 'fe80::1', up: true, uuid: " + uuid + "}", Report{UUID: uuid, Waiting: `it reports the invalid address "fe80::1"`}},
-		"WrongType": {"{ip: [a], uuid: " + uuid + "}", Report{UUID: uuid, Waiting: `it reports no address ("object.ip" must return a string)`}},
+		"Ready":     {"{ip: 192.0.2.1, up: true, uuid: " + strings.ToUpper(uuid) + "}", planner.Report{Address: "192.0.2.1", UUID: uuid}},
+		"NotReady":  {"{ip: 192.0.2.1, up: false, uuid: " + uuid + "}", planner.Report{Address: "192.0.2.1", UUID: uuid, Waiting: "it is not ready"}},
+		"NoUUID":    {"{ip: 192.0.2.1, up: true, uuid: ''}", planner.Report{Address: "192.0.2.1", Waiting: "it reports no UUID"}},
+		"LinkLocal": {"{ip: 'fe80::1', up: true, uuid: " + uuid + "}", planner.Report{UUID: uuid, Waiting: `it reports the invalid address "fe80::1"`}},
+		"WrongType": {"{ip: [a], uuid: " + uuid + "}", planner.Report{UUID: uuid, Waiting: `it reports no address ("object.ip" must return a string)`}},
 		"Failed": {
 			`{ip: '', status: {conditions: [{type: Ready, status: 'False'}, {type: Synced, status: 'False', message: "quota\n exceeded"}]}}`,
-			Report{Waiting: "it reports no address", Error: "quota exceeded"},
+			planner.Report{Waiting: "it reports no address", Error: "quota exceeded"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -7,17 +7,9 @@ import (
 	"strings"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
-
-// A Report is the state that a VM reports. A value that is missing or invalid is empty.
-type Report struct {
-	Address, UUID, HardwareAddress string
-	// Waiting explains why the VM cannot join a cluster yet. It is empty if the VM is ready and reports every value of its class.
-	Waiting string
-	// Error is the error that the provider of the VM reports.
-	Error string
-}
 
 var (
 	uuidFormat = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
@@ -29,8 +21,8 @@ var (
 const maxError = 300
 
 // Read evaluates the expressions of a class on a VM.
-func Read(e v1alpha1.VMExpressions, vm map[string]any) Report {
-	r, variables := Report{}, map[string]any{varObject: vm}
+func Read(e v1alpha1.VMExpressions, vm map[string]any) planner.Report {
+	r, variables := planner.Report{}, map[string]any{varObject: vm}
 
 	for _, field := range []struct {
 		name, expression string

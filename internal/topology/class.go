@@ -3,17 +3,18 @@ package topology
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	fnv1 "github.com/crossplane/function-sdk-go/proto/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/machineclass"
+	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
@@ -36,184 +37,162 @@ type Group struct {
 	Problem *machineclass.Problem
 }
 
-// A classVM is a VM of any topology in the namespace.
-type classVM struct {
-	name    string
-	created time.Time
-}
-
 // requireClasses adds the requirements for the classes and their VMs. A retiring VM also requires its TalosMachine by name, because the
 // query by label misses a TalosMachine whose label was removed.
-func requireClasses(f Facts, all map[string]*fnv1.ResourceSelector) {
-	for _, g := range roster.ClassGroups(f.Spec) {
+func requireClasses(in *Input, all map[string]*fnv1.ResourceSelector) {
+	for _, g := range roster.ClassGroups(in.Spec) {
 		all[requiredClass+g.From.Class] = &fnv1.ResourceSelector{
 			ApiVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosMachineClassKind,
 			Match: &fnv1.ResourceSelector_MatchName{MatchName: g.From.Class},
 		}
 	}
 
-	for name, kind := range f.VMKinds {
+	for name, kind := range in.VMKinds {
 		all[requiredVMs+name] = &fnv1.ResourceSelector{
-			ApiVersion: kind.APIVersion, Kind: kind.Kind, Namespace: &f.Owner.Namespace,
+			ApiVersion: kind.APIVersion, Kind: kind.Kind, Namespace: &in.Owner.Namespace,
 			Match: &fnv1.ResourceSelector_MatchLabels{MatchLabels: &fnv1.MatchLabels{Labels: map[string]string{topology.LabelClass: name}}},
 		}
 		// A VM of an earlier class keeps its name while it is being deleted.
 		all[requiredOwnVMs+name] = &fnv1.ResourceSelector{
-			ApiVersion: kind.APIVersion, Kind: kind.Kind, Namespace: &f.Owner.Namespace,
-			Match: &fnv1.ResourceSelector_MatchLabels{MatchLabels: &fnv1.MatchLabels{Labels: labels(f, "")}},
+			ApiVersion: kind.APIVersion, Kind: kind.Kind, Namespace: &in.Owner.Namespace,
+			Match: &fnv1.ResourceSelector_MatchLabels{MatchLabels: &fnv1.MatchLabels{Labels: labels(in, "")}},
 		}
 	}
 
-	for _, vm := range f.VMs {
-		if vm.Record.Phase == Retiring {
+	for _, vm := range in.VMs {
+		if vm.Phase == planner.Retiring {
 			all[requiredOneMachine+vm.Name] = &fnv1.ResourceSelector{
-				ApiVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosMachineKind, Namespace: &f.Owner.Namespace,
-				Match: &fnv1.ResourceSelector_MatchName{MatchName: machineName(f, vm.Name)},
+				ApiVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosMachineKind, Namespace: &in.Owner.Namespace,
+				Match: &fnv1.ResourceSelector_MatchName{MatchName: machineName(in, vm.Name)},
 			}
 		}
 	}
 }
 
-// readClasses resolves the class of each group, and reads the VMs of those classes.
-func (f *Facts) readClasses(req *fnv1.RunFunctionRequest) {
-	f.VMKinds, f.ClassVMs, f.Gone = map[string]metav1.TypeMeta{}, map[string][]classVM{}, map[string]bool{}
-	f.VMNames = map[string]bool{}
-
-	for _, g := range roster.ClassGroups(f.Spec) {
-		use, problem := f.resolveClass(req, g)
-		f.Groups = append(f.Groups, Group{Group: g, Use: use, Problem: problem})
-	}
-
-	slices.SortFunc(f.VMs, func(a, b Resource) int { return strings.Compare(a.Name, b.Name) })
-
-	for _, vm := range f.VMs {
-		if found, known := req.GetRequiredResources()[requiredOneMachine+vm.Name]; known && len(found.GetItems()) == 0 {
-			f.Gone[vm.Name] = true
+// readClasses resolves the class of each group, reads the VMs of those classes, and compares the VMs with their classes.
+func (in *Input) readClasses(req *fnv1.RunFunctionRequest) {
+	for _, listed := range roster.ClassGroups(in.Spec) {
+		g := Group{Group: listed}
+		if g.Use, g.Problem = in.resolveClass(req, listed); g.Use != nil {
+			g.IsUsable, g.Limit, g.Measure = true, g.Use.Class.Spec.MaxMachines, g.measure
 		}
+		in.Groups = append(in.Groups, g)
+	}
+	for _, vm := range in.VMs {
+		if g := in.group(vm.Role, vm.Pool); g != nil && g.IsUsable {
+			vm.compareWith(g)
+		}
+		found, known := req.GetRequiredResources()[requiredOneMachine+vm.Name]
+		vm.IsMachineGone, vm.Report = known && len(found.GetItems()) == 0, machineclass.Read(vm.Updated.Expressions, vm.Object)
+		vm.At = address.Normalize(vm.Report.Address)
 	}
 }
 
-func (f *Facts) resolveClass(req *fnv1.RunFunctionRequest, g roster.Group) (*machineclass.Use, *machineclass.Problem) {
+func (in *Input) resolveClass(req *fnv1.RunFunctionRequest, g roster.Group) (*machineclass.Use, *machineclass.Problem) {
 	var class *v1alpha1.TalosMachineClass
-
-	for _, r := range req.GetRequiredResources()[requiredClass+g.From.Class].GetItems() {
+	for _, r := range req.GetRequiredResources()[requiredClass+g.Class].GetItems() {
 		class = &v1alpha1.TalosMachineClass{}
 		if err := decode(r.GetResource(), class); err != nil {
-			return nil, invalidClass(fmt.Errorf("cannot read TalosMachineClass %q: %w", g.From.Class, err))
+			return nil, machineclass.Invalid(fmt.Errorf("cannot read TalosMachineClass %q: %w", g.Class, err))
 		}
 	}
-
-	use, problem := machineclass.Resolve(class, g.From, f.Owner.Namespace, f.Owner.Base())
+	use, problem := g.Resolve(class, in.Owner.Namespace, in.Owner.Base())
 	if problem != nil {
 		return nil, problem
 	}
-
-	if _, err := use.RenderVM(machineclass.Machine{Name: g.MachineName(1), Role: g.Role, Pool: g.Pool}); err != nil {
-		return nil, invalidClass(err)
-	}
-
-	f.VMKinds[g.From.Class] = machineclass.VMKind(class)
-
-	vms, known := req.GetRequiredResources()[requiredVMs+g.From.Class]
-	own, knowsOwn := req.GetRequiredResources()[requiredOwnVMs+g.From.Class]
-
-	if !known || !knowsOwn || !f.Complete {
+	in.VMKinds[g.Class] = machineclass.VMKind(class)
+	vms, known := req.GetRequiredResources()[requiredVMs+g.Class]
+	own, knowsOwn := req.GetRequiredResources()[requiredOwnVMs+g.Class]
+	if !known || !knowsOwn || !in.Complete {
 		return nil, &machineclass.Problem{Reason: topology.ReasonProvisioning, Message: "The existing VMs are not known yet"}
 	}
-
-	f.readClassVMs(g.From.Class, slices.Concat(vms.GetItems(), own.GetItems()))
-
+	in.readClassVMs(g.Class, slices.Concat(vms.GetItems(), own.GetItems()))
 	return use, nil
-}
-
-func invalidClass(err error) *machineclass.Problem {
-	return &machineclass.Problem{Reason: topology.ReasonTemplateInvalid, Message: err.Error() + ". An administrator must correct the class"}
 }
 
 // readClassVMs stores all VMs of a class in the namespace, oldest first. It adds the VMs of this topology that Crossplane has no
 // reference to: those that are being deleted, and those whose reference was lost.
-func (f *Facts) readClassVMs(class string, found []*fnv1.Resource) {
+func (in *Input) readClassVMs(class string, found []*fnv1.Resource) {
 	created := map[string]time.Time{}
-
 	for _, r := range found {
 		u := &unstructured.Unstructured{Object: r.GetResource().AsMap()}
-
 		name := u.GetLabels()[topology.LabelMachine]
 		if name == "" {
 			continue
 		}
-
-		f.VMNames[u.GetName()] = true
-
-		if u.GetLabels()[topology.LabelClass] == class {
+		if in.VMNames[u.GetName()] = true; u.GetLabels()[topology.LabelClass] == class {
 			created[u.GetName()] = u.GetCreationTimestamp().Time
 		}
-
-		if f.vm(name) == nil && !isEarlier(u, f.Owner.UID) {
-			if vm, err := f.resourceOf(name, r.GetResource()); err == nil {
-				f.VMs = append(f.VMs, vm)
+		if in.VMs[name] == nil && !isEarlier(u, in.Owner.UID) {
+			if vm, err := in.resourceOf(name, r.GetResource()); err == nil {
+				in.VMs[name] = vm
 			}
 		}
 	}
-
-	for _, vm := range f.VMs {
-		if vm.Record.Class == class {
-			created[machineName(*f, vm.Name)] = vm.Created
+	for _, vm := range in.VMs {
+		if vm.Class == class {
+			created[machineName(in, vm.Name)] = vm.Created
 		}
 	}
-
-	all := make([]classVM, 0, len(created))
-	for name, at := range created {
-		all = append(all, classVM{name, at})
-	}
-
-	slices.SortFunc(all, func(a, b classVM) int { return cmp.Or(a.created.Compare(b.created), strings.Compare(a.name, b.name)) })
-	f.ClassVMs[class] = all
+	byAge := func(a, b string) int { return cmp.Or(created[a].Compare(created[b]), cmp.Compare(a, b)) }
+	in.ClassVMs[class] = slices.SortedFunc(maps.Keys(created), byAge)
 }
 
-// vm returns the VM of a machine, or nil.
-func (f Facts) vm(name string) *Resource {
-	if i := slices.IndexFunc(f.VMs, func(vm Resource) bool { return vm.Name == name }); i >= 0 {
-		return &f.VMs[i]
+// group returns the group of a machine, or nil.
+func (in *Input) group(role planner.Role, pool string) *Group {
+	if i := slices.IndexFunc(in.Groups, func(g Group) bool { return g.Role == role && g.Pool == pool }); i >= 0 {
+		return &in.Groups[i]
 	}
-
 	return nil
 }
 
-// controlPlaneGroup returns the group of the control plane, or nil if the control plane does not use a class.
-func (f Facts) controlPlaneGroup() *Group {
-	if len(f.Groups) > 0 && f.Groups[0].Role == v1alpha1.RoleControlPlane {
-		return &f.Groups[0]
-	}
-
-	return nil
-}
+// controlPlaneGroup returns nil if the control plane does not use a class.
+func (in *Input) controlPlaneGroup() *Group { return in.group(planner.ControlPlane, "") }
 
 // defaultVersions fills in the versions of a topology that has none. An existing cluster keeps its versions, so that a change to the
 // class upgrades no cluster.
-func (f *Facts) defaultVersions() {
-	g := f.controlPlaneGroup()
+func (in *Input) defaultVersions() {
+	g := in.controlPlaneGroup()
 
 	switch {
-	case g == nil || f.Spec.Versions != (v1alpha1.ClusterVersions{}):
-	case f.Cluster.Exists:
-		f.Spec.Versions = f.Cluster.Versions
+	case g == nil || in.Spec.Versions != (v1alpha1.ClusterVersions{}):
+	case in.Cluster.Exists:
+		in.Spec.Versions = in.Cluster.Versions
 	case g.Use != nil && g.Use.Class.Spec.Versions != nil:
-		f.Spec.Versions = *g.Use.Class.Spec.Versions
+		in.Spec.Versions = *g.Use.Class.Spec.Versions
 	}
 }
 
-// record returns the record for a VM of the group with the given rendered template.
-func (g Group) record(object map[string]any) Record {
+// record returns the record for a new VM of the group.
+func (g Group) record(machine string) (Record, error) {
+	object, err := g.RenderVM(g.Use, machine)
 	s := g.Use.Class.Spec
-
 	return Record{
-		Class: g.From.Class, Object: object, History: History{Phase: Pending}, Role: g.Role, Pool: g.Pool,
+		Class: g.Class, Object: object, Role: g.Role, Pool: g.Pool,
 		Expressions: s.VM.VMExpressions, Install: s.Install, DestroysDisk: s.VM.DestroysDisk,
-	}
+	}, err
 }
 
-// render returns the rendered template for a machine of the group.
-func (g Group) render(name string) (map[string]any, error) {
-	return g.Use.RenderVM(machineclass.Machine{Name: name, Role: g.Role, Pool: g.Pool})
+// measure implements planner.Group.Measure.
+func (g Group) measure(machine string) (int, error) {
+	r, err := g.record(machine)
+	if err != nil {
+		return 0, machineclass.Invalid(err)
+	}
+	return r.size(), nil
+}
+
+// compareWith determines whether a VM is outdated. Corrected expressions apply to all VMs of the same class and kind. The install disk
+// and destroysDisk describe the template, so an outdated VM keeps its own.
+func (r *Resource) compareWith(g *Group) {
+	now, err := g.record(r.Name)
+	if err != nil {
+		return // The VM is left unchanged. The error is reported if a new VM is needed.
+	}
+	switch r.Outdated = now.revision() != r.Record.revision(); {
+	case !r.Outdated:
+		r.Updated = now
+	case now.Class == r.Class && now.kind() == r.Record.kind():
+		r.Updated.Expressions = now.Expressions
+	}
 }

@@ -15,6 +15,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/planner"
 )
 
 // classLimit is maxMachines of the test class.
@@ -44,6 +45,9 @@ func oneOf[T any](r run, values ...T) T { return values[r.random.IntN(len(values
 // TestVMsOutliveTheirMachines interleaves edits, faults and controllers in any order, and stops Crossplane between any two writes. The
 // core checks each write against invariant I19 and the approval rules. Once the faults end, the topology must reach its spec.
 func TestVMsOutliveTheirMachines(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes several seconds")
+	}
 	seen := map[string]int{}
 
 	forEachSeed(t, func(t run) {
@@ -118,7 +122,7 @@ func injectFault(t run, c *core) {
 	case fault[1] == "gone" || fault[1] == "lost":
 		// Losing an object or its reference during a requested removal is the same as removing its finalizer.
 		vm := c.objects[prefixVM+name]
-		if vm == nil || strings.Contains(vm.GetAnnotations()[topology.AnnotationRecord], string(Retiring)) || askedOf(c)[name] ||
+		if vm == nil || strings.Contains(vm.GetAnnotations()[topology.AnnotationRecord], string(planner.Retiring)) || askedOf(c)[name] ||
 			o.GetAnnotations()[v1alpha1.AnnotationAllowDelete] != "" {
 			return
 		}

@@ -15,26 +15,27 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/planner"
 )
 
 // Conditions returns the conditions of the topology. It returns all of them on every reconcile, because an omitted condition keeps its
 // last value. A message must not change while the cluster is unchanged, or every poll would trigger another reconcile.
-func Conditions(f Facts, p Plan) []*fnv1.Condition {
+func Conditions(in *Input, p Plan) []*fnv1.Condition {
 	valid := newCondition(topology.TypeValid, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonValid, "")
-	if f.SpecErr != nil {
-		valid = invalidCondition(f.SpecErr)
+	if p.SpecErr != nil {
+		valid = invalidCondition(p.SpecErr)
 	}
 	all := []*fnv1.Condition{
 		valid,
-		clusterReady(f),
+		clusterReady(in, p),
 		machinesReady(p),
-		upToDate(f, p),
-		machinesListed(f, p),
+		upToDate(in, p),
+		machinesListed(p),
 		removalCondition(p.Removal),
-		deletionProtected(f),
+		deletionProtected(in, p),
 	}
-	if len(f.Groups) > 0 || len(p.VMs) > 0 || f.ReportsVMs {
-		all = append(all, vmsReady(f, p))
+	if len(in.Groups) > 0 || len(p.VMs) > 0 || in.ReportsVMs {
+		all = append(all, vmsReady(in, p))
 	}
 
 	return all
@@ -46,21 +47,21 @@ func invalidCondition(err error) *fnv1.Condition {
 		err.Error())
 }
 
-func clusterReady(f Facts) *fnv1.Condition {
-	c := f.Cluster
+func clusterReady(in *Input, p Plan) *fnv1.Condition {
+	c := in.Cluster
 	switch {
-	case f.awaitsTeardown():
+	case p.AwaitsTeardown:
 		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonAwaitingTeardown,
-			"Objects from an earlier topology with this name still exist. Resumes automatically when they are deleted: "+joinTruncated(f.Earlier))
-	case !c.Exists && f.SpecErr != nil:
+			"Objects from an earlier topology with this name still exist. Resumes automatically when they are deleted: "+planner.JoinTruncated(in.Earlier))
+	case !c.Exists && p.SpecErr != nil:
 		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "The TalosCluster is "+
 			"not created until the topology is valid")
-	case !c.Exists && f.controlPlaneGroup() != nil && !f.canComposeCluster():
+	case !c.Exists && in.controlPlaneGroup() != nil && !p.CanComposeCluster:
 		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonAwaitingEndpoint,
-			"The TalosCluster is not created yet: "+f.clusterWait())
+			"The TalosCluster is not created yet: "+in.clusterWait(p))
 	case c.Ready.True():
-		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_TRUE, string(c.Ready.Reason), c.Ready.Message)
-	case (c.Ready.Reason == "" || c.Ready.Stale) && c.Synced.Status == corev1.ConditionFalse:
+		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_TRUE, c.Ready.Reason, c.Ready.Message)
+	case (c.Ready.Reason == "" || c.Ready.Stale) && c.Synced.Status == string(corev1.ConditionFalse):
 		// A reconcile that fails early, for example without a ProviderConfig, reports its error only in Synced.
 		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotObserved, "The TalosCluster "+
 			"cannot be reconciled: "+c.Synced.Message)
@@ -68,19 +69,19 @@ func clusterReady(f Facts) *fnv1.Condition {
 		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_UNKNOWN, topology.ReasonNotObserved, "The TalosCluster has "+
 			"no status yet")
 	}
-	return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, string(c.Ready.Reason), c.Ready.Message)
+	return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, c.Ready.Reason, c.Ready.Message)
 }
 
 func machinesReady(p Plan) *fnv1.Condition {
-	waiting := slices.DeleteFunc(slices.Clone(p.Machines), Planned.Ready)
+	waiting := slices.DeleteFunc(slices.Clone(p.Planned), Planned.Ready)
 	missing := p.missingMachines()
 
 	for _, name := range missing {
-		waiting = append(waiting, Planned{Name: name})
+		waiting = append(waiting, Planned{Desired: planner.Desired{Entry: planner.Entry{Name: name}}})
 	}
 
 	switch {
-	case len(p.Machines) == 0:
+	case len(p.Planned) == 0:
 		return newCondition(
 			topology.TypeMachinesReady,
 			fnv1.Status_STATUS_CONDITION_FALSE,
@@ -91,28 +92,28 @@ func machinesReady(p Plan) *fnv1.Condition {
 		return newCondition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllReady, "")
 	}
 	return newCondition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotReady,
-		fmt.Sprintf("%d of %d machines are not ready: %s", len(waiting), len(p.Machines)+len(missing), summarizeMachines(waiting)))
+		fmt.Sprintf("%d of %d machines are not ready: %s", len(waiting), len(p.Planned)+len(missing), summarizeMachines(waiting)))
 }
 
 // upToDate returns the condition that reports whether the machines run the spec. Unapproved machines are ignored.
-func upToDate(f Facts, p Plan) *fnv1.Condition {
-	if f.SpecErr != nil {
+func upToDate(in *Input, p Plan) *fnv1.Condition {
+	if p.SpecErr != nil {
 		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "The spec is not "+
-			"applied: "+f.SpecErr.Error())
+			"applied: "+p.SpecErr.Error())
 	}
 	approved, behind := p.countApproved()
 	// Until Crossplane has applied the spec and the provider has observed it, the machines report on the previous spec.
-	isStale := f.Owner.Unsynced || f.Cluster.Ready.Stale
+	isStale := in.Owner.Unsynced || in.Cluster.Ready.Stale
 	switch {
 	case approved == 0:
 		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotObserved, "No machine is "+
 			"approved yet")
-	case len(behind) == 0 && (isStale || f.Cluster.Behind):
+	case len(behind) == 0 && (isStale || in.Cluster.Behind):
 		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonBehind,
 			"The TalosCluster has not reported a complete rollout of the current spec yet")
 	case len(behind) == 0 && len(p.outdatedMachines()) > 0:
 		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonBehind,
-			"The VMs of these machines have an outdated template: "+joinTruncated(p.outdatedMachines()))
+			"The VMs of these machines have an outdated template: "+planner.JoinTruncated(p.outdatedMachines()))
 	case len(behind) == 0:
 		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllUpToDate, "")
 	}
@@ -131,17 +132,17 @@ var updateFailures = []string{
 }
 
 func (p Planned) hasFailedUpdate() bool {
-	return p.Observed != nil && p.Observed.Configured.False() && slices.Contains(updateFailures, string(p.Observed.Configured.Reason))
+	return p.Existing != nil && p.Existing.Configured.False() && slices.Contains(updateFailures, p.Existing.Configured.Reason)
 }
 
 // countApproved counts the approved machines, and returns those that do not report the desired configuration as applied.
 func (p Plan) countApproved() (n int, behind []Planned) {
-	for _, m := range p.Machines {
-		if !m.isApproved() {
+	for _, m := range p.Planned {
+		if !m.Approved {
 			continue
 		}
 		n++
-		if m.Observed == nil || !m.Observed.Configured.True() {
+		if m.Existing == nil || !m.Existing.Configured.True() {
 			behind = append(behind, m)
 		}
 	}
@@ -152,68 +153,59 @@ func (p Plan) countApproved() (n int, behind []Planned) {
 // because that state changes often and each new message causes a write to the topology.
 func summarizeMachines(machines []Planned) string {
 	slices.SortStableFunc(machines, func(a, b Planned) int {
-		return cmp.Or(trueFirst(a.hasFailedUpdate(), b.hasFailedUpdate()), trueFirst(a.isStuck(), b.isStuck()))
+		return cmp.Or(planner.TrueFirst(a.hasFailedUpdate(), b.hasFailedUpdate()), planner.TrueFirst(a.isStuck(), b.isStuck()))
 	})
 	items := make([]string, 0, len(machines))
 	for _, m := range machines {
 		if m.isStuck() {
-			items = append(items, m.Name+reasonSuffix(m.primaryProblem()))
+			items = append(items, m.Name+m.primaryProblem().Suffix())
 		} else {
 			items = append(items, m.Name)
 		}
 	}
-	return joinTruncated(items)
+	return planner.JoinTruncated(items)
 }
 
 // primaryProblem returns the condition that best explains why a machine is unhealthy: a configuration failure first, then a failed
 // reconcile. Other problems usually follow from those two.
-func (p Planned) primaryProblem() Condition {
-	if p.Observed == nil {
-		return Condition{}
+func (p Planned) primaryProblem() planner.Condition {
+	if p.Existing == nil {
+		return planner.Condition{}
 	}
-	for _, c := range []Condition{p.Observed.Configured, p.Observed.Synced} {
+	for _, c := range []planner.Condition{p.Existing.Configured, p.Existing.Synced} {
 		if c.False() && c.Reason != reasons.NotApplied {
 			return c
 		}
 	}
-	if p.Observed.Ready.False() {
-		return p.Observed.Ready
+	if p.Existing.Ready.False() {
+		return p.Existing.Ready
 	}
-	return Condition{}
+	return planner.Condition{}
 }
 
 // isStuck reports whether a machine has a problem, as opposed to starting normally or waiting for its place in the rollout order.
 func (p Planned) isStuck() bool {
-	normal := []xpv2.ConditionReason{"", xpv2.ReasonCreating, reasons.Booting, reasons.AwaitingCluster, reasons.WaitingForTurn}
+	normal := []string{"", string(xpv2.ReasonCreating), reasons.Booting, reasons.AwaitingCluster, reasons.WaitingForTurn}
 	reason := p.primaryProblem().Reason
-	return !slices.Contains(normal, reason) || (reason == reasons.Booting && p.Observed.EtcdBlocked)
+	return !slices.Contains(normal, reason) || (reason == reasons.Booting && p.Existing.EtcdBlocked)
 }
 
-// joinTruncated joins the first few items and counts the rest.
-func joinTruncated(all []string) string {
-	const few = 3
-	if len(all) <= few {
-		return strings.Join(all, ", ")
-	}
-	return fmt.Sprintf("%s, and %d more", strings.Join(all[:few], ", "), len(all)-few)
-}
-
-func machinesListed(f Facts, p Plan) *fnv1.Condition {
+func machinesListed(p Plan) *fnv1.Condition {
 	switch {
-	case len(f.MissingInventory) > 0:
+	case len(p.MissingInventory) > 0:
 		return newCondition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInventoryUnknown,
 			"The inventory of these pools does not exist or cannot be read, so their machines are left unchanged: "+
-				strings.Join(f.MissingInventory, ", ")+". Create the inventory in the namespace of the cluster, or correct the pool's from field")
+				strings.Join(p.MissingInventory, ", ")+". Create the inventory in the namespace of the cluster, or correct the pool's from field")
 	case len(p.Kept) > 0:
-	case len(f.Short) > 0:
+	case len(p.Short) > 0:
 		return newCondition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonTooFew,
-			"Pools with fewer approved machines than replicas: "+strings.Join(f.Short, ", "))
+			"Pools with fewer approved machines than replicas: "+strings.Join(p.Short, ", "))
 	default:
 		return newCondition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllListed, "")
 	}
 
 	orRestorePool := ""
-	if slices.ContainsFunc(p.Kept, func(name string) bool { return f.member(name) != nil }) {
+	if slices.ContainsFunc(p.Kept, func(name string) bool { _, isVM := p.vm(name); return isVM }) {
 		orRestorePool = ", or restore its pool and from.class if it is a VM"
 	}
 
@@ -222,16 +214,16 @@ func machinesListed(f Facts, p Plan) *fnv1.Condition {
 			"it, list it again%s", strings.Join(p.Kept, ", "), orRestorePool))
 }
 
-func removalCondition(r Removal) *fnv1.Condition {
+func removalCondition(r planner.Removal) *fnv1.Condition {
 	status := fnv1.Status_STATUS_CONDITION_TRUE
-	if r.Step == Nothing {
+	if r.Step == planner.Nothing {
 		status = fnv1.Status_STATUS_CONDITION_FALSE
 	}
 	return newCondition(topology.TypeRemoval, status, r.Reason, r.Message)
 }
 
-func deletionProtected(f Facts) *fnv1.Condition {
-	if f.awaitsTeardown() || (f.SpecErr != nil && f.isNew()) {
+func deletionProtected(in *Input, p Plan) *fnv1.Condition {
+	if p.composesNothing() {
 		return newCondition(
 			topology.TypeDeletionProtected,
 			fnv1.Status_STATUS_CONDITION_FALSE,
@@ -239,17 +231,17 @@ func deletionProtected(f Facts) *fnv1.Condition {
 			"The topology has not composed any resources, so it can be deleted",
 		)
 	}
-	if f.Owner.AllowDelete {
+	if in.Owner.AllowDelete {
 		return newCondition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonAllowed,
 			"Deleting the topology tears down the cluster and wipes its machines. Remove the annotation "+v1alpha1.AnnotationAllowDelete+" "+
 				"to protect it again")
 	}
 	wanted := []string{nameGuard}
-	if f.Owner.Claim != "" {
+	if in.Owner.Claim != "" {
 		wanted = append(wanted, nameClaimGuard)
 	}
 	for _, name := range wanted {
-		if !f.Guards[name].True() {
+		if !in.Guards[name].True() {
 			return newCondition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonProtecting, "The Usage "+
 				"that protects the topology is not ready yet")
 		}
@@ -276,24 +268,24 @@ func formatVersions(running []string, declared string) string {
 }
 
 // Status returns the status of the topology.
-func Status(f Facts, p Plan) (*structpb.Struct, error) {
+func Status(in *Input, p Plan) (*structpb.Struct, error) {
 	s := topology.TalosTopologyStatus{
-		Cluster: f.Owner.Base(), Kept: p.Kept, VMs: vmStatuses(f, p), Endpoint: cmp.Or(f.Spec.Endpoint, f.Cluster.Endpoint),
+		Cluster: in.Owner.Base(), Kept: p.Kept, VMs: vmStatuses(in, p), Endpoint: p.Endpoint.URL,
 		Versions: topology.VersionsSummary{
-			Talos:      formatVersions(f.Cluster.Running.Talos, f.Spec.Versions.Normalized().Talos),
-			Kubernetes: formatVersions(f.Cluster.Running.Kubernetes, f.Spec.Versions.Normalized().Kubernetes),
+			Talos:      formatVersions(in.Cluster.Running.Talos, in.Spec.Versions.Normalized().Talos),
+			Kubernetes: formatVersions(in.Cluster.Running.Kubernetes, in.Spec.Versions.Normalized().Kubernetes),
 		},
 	}
-	if p.Removal.Step != Nothing {
+	if p.Removal.Step != planner.Nothing {
 		s.Removing = p.Removal.Machine
 	}
-	if !f.LookedAt.IsZero() {
+	if !in.LookedAt.IsZero() {
 		// Crossplane closes its circuit breaker only on an event. An idle topology has no other events and would stay Responsive=False.
-		s.LookedAt = &metav1.Time{Time: f.LookedAt}
+		s.LookedAt = &metav1.Time{Time: in.LookedAt}
 	}
-	for _, m := range p.Machines {
+	for _, m := range p.Planned {
 		counts := &s.Workers
-		if m.Role() == v1alpha1.RoleControlPlane {
+		if m.Role == planner.ControlPlane {
 			counts = &s.ControlPlanes
 		}
 		counts.Composed++
@@ -313,8 +305,8 @@ func Status(f Facts, p Plan) (*structpb.Struct, error) {
 		return nil, err
 	}
 	return &structpb.Struct{Fields: map[string]*structpb.Value{
-		"apiVersion": structpb.NewStringValue(f.Owner.APIVersion),
-		"kind":       structpb.NewStringValue(f.Owner.Kind),
+		"apiVersion": structpb.NewStringValue(in.Owner.APIVersion),
+		"kind":       structpb.NewStringValue(in.Owner.Kind),
 		"status":     status.GetFields()["composite"],
 	}}, nil
 }

@@ -11,6 +11,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/planner"
 )
 
 func TestClusterReadyReportsCause(t *testing.T) {
@@ -27,28 +29,28 @@ func TestClusterReadyReportsCause(t *testing.T) {
 		},
 		"CannotBegin": {
 			reason:  "Without a ProviderConfig no pass comes as far as Ready; whoever wrote the claim sees only the claim.",
-			c:       Cluster{Synced: Condition{Status: corev1.ConditionFalse, Message: "connect failed: no ProviderConfig"}},
+			c:       Cluster{Synced: planner.Condition{Status: "False", Message: "connect failed: no ProviderConfig"}},
 			status:  fnv1.Status_STATUS_CONDITION_FALSE,
 			message: "The TalosCluster cannot be reconciled: connect failed: no ProviderConfig",
 		},
 		"NotReady": {
 			reason: "What it says of itself comes before what went wrong in one pass.",
 			c: Cluster{
-				Ready:  Condition{Status: corev1.ConditionFalse, Reason: "Booting", Message: "cp-1 boots"},
-				Synced: Condition{Status: corev1.ConditionFalse, Message: "boom"},
+				Cluster: planner.Cluster{Ready: planner.Condition{Status: "False", Reason: "Booting", Message: "cp-1 boots"}},
+				Synced:  planner.Condition{Status: "False", Message: "boom"},
 			},
 			status:  fnv1.Status_STATUS_CONDITION_FALSE,
 			message: "cp-1 boots",
 		},
 		"Ready": {
 			reason: "It is ready.",
-			c:      Cluster{Ready: Condition{Status: corev1.ConditionTrue, Reason: "Available"}},
+			c:      Cluster{Cluster: planner.Cluster{Ready: planner.Condition{Status: "True", Reason: "Available"}}},
 			status: fnv1.Status_STATUS_CONDITION_TRUE,
 		},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			got := clusterReady(Facts{Complete: true, Cluster: tc.c})
+			got := clusterReady(&Input{Cluster: tc.c}, Plan{})
 			if got.GetStatus() != tc.status || got.GetMessage() != tc.message {
 				t.Errorf("\n%s\nclusterReady(...) = %s %q, want %s %q", tc.reason, got.GetStatus(), got.GetMessage(), tc.status, tc.message)
 			}
@@ -64,7 +66,7 @@ type observedRollout struct {
 	updated                           int // of one machine
 }
 
-func (o observedRollout) facts(t *testing.T) Facts {
+func (o observedRollout) input(t *testing.T) *Input {
 	t.Helper()
 	resource := func(format string, args ...any) *fnv1.Resource {
 		s := &structpb.Struct{}
@@ -83,7 +85,6 @@ func (o observedRollout) facts(t *testing.T) Facts {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.SpecErr = nil // The request has no spec.
 	return f
 }
 
@@ -91,10 +92,10 @@ func (o observedRollout) facts(t *testing.T) Facts {
 func TestUpToDateReason(t *testing.T) {
 	const yes, no = corev1.ConditionTrue, corev1.ConditionFalse
 	done, rolling := observedRollout{yes, 2, 2, 1}, observedRollout{yes, 2, 2, 0}
-	inSync, reverted := Condition{Status: yes, Reason: reasons.InSync}, Condition{Status: no, Reason: reasons.Reverted}
+	inSync, reverted := planner.Condition{Status: "True", Reason: reasons.InSync}, planner.Condition{Status: "False", Reason: reasons.Reverted}
 	cases := map[string]struct {
 		rollout observedRollout
-		machine Condition
+		machine planner.Condition
 		want    string
 	}{
 		"Done":                  {done, inSync, "AllUpToDate"},
@@ -102,30 +103,52 @@ func TestUpToDateReason(t *testing.T) {
 		"SpecCannotBeApplied":   {observedRollout{no, 2, 2, 1}, inSync, "Behind"},
 		"ClusterNotObservedYet": {observedRollout{yes, 2, 1, 1}, inSync, "Behind"},
 		"MachineNotComparedYet": {rolling, inSync, "Behind"},
-		"Waiting":               {rolling, Condition{Status: no, Reason: reasons.WaitingForTurn}, "Behind"},
+		"Waiting":               {rolling, planner.Condition{Status: "False", Reason: reasons.WaitingForTurn}, "Behind"},
 		"Reverted":              {rolling, reverted, "UpdateFailed"},
-		"RolledBack":            {rolling, Condition{Status: no, Reason: reasons.RolledBack}, "UpdateFailed"},
-		"RolloutStopped":        {rolling, Condition{Status: no, Reason: "RolloutStopped"}, "UpdateFailed"},
-		"ConfigRejected":        {rolling, Condition{Status: no, Reason: reasons.ConfigRejected}, "UpdateFailed"},
-		"DiskLost":              {rolling, Condition{Status: no, Reason: reasons.DiskLost}, "UpdateFailed"},
+		"RolledBack":            {rolling, planner.Condition{Status: "False", Reason: reasons.RolledBack}, "UpdateFailed"},
+		"RolloutStopped":        {rolling, planner.Condition{Status: "False", Reason: "RolloutStopped"}, "UpdateFailed"},
+		"ConfigRejected":        {rolling, planner.Condition{Status: "False", Reason: reasons.ConfigRejected}, "UpdateFailed"},
+		"DiskLost":              {rolling, planner.Condition{Status: "False", Reason: reasons.DiskLost}, "UpdateFailed"},
 		"FixNotComposedYet":     {observedRollout{yes, 1, 2, 0}, reverted, "Behind"},
 		"FixNotObservedYet":     {observedRollout{yes, 2, 1, 0}, reverted, "Behind"},
-		"MachineSpecFixed":      {rolling, Condition{Status: no, Reason: reasons.Reverted, Stale: true}, "Behind"},
+		"MachineSpecFixed":      {rolling, planner.Condition{Status: "False", Reason: reasons.Reverted, Stale: true}, "Behind"},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			plan := Plan{Machines: []Planned{{Name: "cp-1", Observed: &Machine{Approved: true, Configured: tc.machine}}}}
-			if diff := cmp.Diff(tc.want, upToDate(tc.rollout.facts(t), plan).GetReason()); diff != "" {
+			plan := Plan{Planned: []Planned{{Desired: planner.Desired{Entry: planner.Entry{Approved: true}}, Existing: &Machine{Configured: tc.machine}}}}
+			if diff := cmp.Diff(tc.want, upToDate(tc.rollout.input(t), plan).GetReason()); diff != "" {
 				t.Errorf("reason: -want, +got:\n%s", diff)
 			}
 		})
 	}
 }
 
+func TestPlannerReasonsAreThoseOfTheAPI(t *testing.T) {
+	for own, api := range map[string]string{
+		planner.ReasonAllowing:          topology.ReasonAllowing,
+		planner.ReasonAwaitingAdditions: topology.ReasonAwaitingAdditions,
+		planner.ReasonAwaitingCluster:   topology.ReasonAwaitingCluster,
+		planner.ReasonAwaitingRemoval:   topology.ReasonAwaitingRemoval,
+		planner.ReasonAwaitingVerdict:   topology.ReasonAwaitingVerdict,
+		planner.ReasonBelowCount:        topology.ReasonBelowCount,
+		planner.ReasonInvalid:           topology.ReasonInvalid,
+		planner.ReasonLimitReached:      topology.ReasonLimitReached,
+		planner.ReasonNothingToRemove:   topology.ReasonNothingToRemove,
+		planner.ReasonRefused:           topology.ReasonRefused,
+		planner.ReasonRemoving:          topology.ReasonRemoving,
+		planner.ReasonRepairStopped:     topology.ReasonRepairStopped,
+		planner.ReasonTemplateInvalid:   topology.ReasonTemplateInvalid,
+	} {
+		if own != api {
+			t.Errorf("the planner reports %q instead of %q", own, api)
+		}
+	}
+}
+
 func TestIsStuckIgnoresTheMessage(t *testing.T) {
-	booting := Condition{Status: corev1.ConditionFalse, Reason: "Booting", Message: "One sentence. Another sentence"}
+	booting := planner.Condition{Status: "False", Reason: "Booting", Message: "One sentence. Another sentence"}
 	for _, blocked := range []bool{false, true} {
-		if got := (Planned{Observed: &Machine{Ready: booting, EtcdBlocked: blocked}}).isStuck(); got != blocked {
+		if got := (Planned{Existing: &Machine{Machine: planner.Machine{Ready: booting}, EtcdBlocked: blocked}}).isStuck(); got != blocked {
 			t.Errorf("isStuck() = %t for a booting machine with EtcdBlocked %t", got, blocked)
 		}
 	}

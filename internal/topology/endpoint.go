@@ -7,12 +7,15 @@ import (
 	"slices"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/machineclass"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
 // An Endpoint is the result of evaluating the endpoint of the control plane's class.
 type Endpoint struct {
+	// URL is the endpoint in the spec, or else that of the class, or else that of the existing cluster. It is empty if there is none.
+	URL string
 	// Resources are the desired endpoint resources, by name. An existing resource is never dropped, because nodes may still use it.
 	Resources map[string]Record
 	// Waiting explains why the endpoint is not known, or is empty.
@@ -21,41 +24,37 @@ type Endpoint struct {
 	Problem *machineclass.Problem
 }
 
-// keepEndpointResources makes all existing endpoint resources desired and unchanged.
-func (f *Facts) keepEndpointResources() {
-	f.Endpoint.Resources = map[string]Record{}
-	for name, r := range f.EndpointResources {
-		f.Endpoint.Resources[name] = r.Record
+// keptEndpoint leaves all existing endpoint resources unchanged.
+func (in *Input) keptEndpoint() Endpoint {
+	e := Endpoint{URL: cmp.Or(in.Spec.Endpoint, in.Cluster.Endpoint), Resources: map[string]Record{}}
+	for name, r := range in.EndpointResources {
+		e.Resources[name] = r.Record
 	}
+	return e
 }
 
-// applyEndpoint renders the endpoint resources, and fills in the endpoint of a topology that has none. While the class gives no
-// endpoint, an existing cluster keeps its own.
-func (f *Facts) applyEndpoint() {
-	g := f.controlPlaneGroup()
-	if g == nil {
-		return
+// endpoint renders the endpoint resources, and evaluates the endpoint of a topology that has none.
+func (in *Input) endpoint() Endpoint {
+	e, g := in.keptEndpoint(), in.controlPlaneGroup()
+	if g == nil || g.Use == nil {
+		return e
 	}
-
-	if g.Use != nil && g.Use.Class.Spec.Endpoint != nil {
-		f.renderEndpointResources(g)
+	if g.Use.Class.Spec.Endpoint != nil {
+		in.renderEndpointResources(g, &e)
 	}
-
-	if f.Spec.Endpoint == "" {
-		var url string
-
-		url, f.Endpoint.Waiting = f.evaluateEndpoint(g)
-		f.Spec.Endpoint = cmp.Or(url, f.Cluster.Endpoint)
+	if in.Spec.Endpoint == "" {
+		url, waiting := in.evaluateEndpoint(g, e.Problem)
+		e.URL, e.Waiting = cmp.Or(url, e.URL), waiting
 	}
+	return e
 }
 
 // renderEndpointResources updates the existing endpoint resources. It adds new ones only if the topology has no endpoint of its own.
-func (f *Facts) renderEndpointResources(g *Group) {
-	hosts := f.controlPlaneHosts()
-
+func (in *Input) renderEndpointResources(g *Group, e *Endpoint) {
+	hosts := in.controlPlaneHosts()
 	for _, r := range g.Use.Class.Spec.Endpoint.Resources {
-		existing, exists := f.EndpointResources[r.Name]
-		if !exists && f.Spec.Endpoint != "" {
+		existing, exists := in.EndpointResources[r.Name]
+		if !exists && in.Spec.Endpoint != "" {
 			continue
 		}
 
@@ -66,67 +65,55 @@ func (f *Facts) renderEndpointResources(g *Group) {
 		}
 
 		if err != nil {
-			f.Endpoint.Problem = invalidClass(err)
+			e.Problem = machineclass.Invalid(err)
 
 			continue
 		}
 
-		f.Endpoint.Resources[r.Name] = Record{Class: g.From.Class, Object: object}
+		e.Resources[r.Name] = Record{Class: g.Class, Object: object}
 	}
 }
 
 // controlPlaneHosts returns the hosts of all control plane nodes, including those that are being added or removed.
-func (f *Facts) controlPlaneHosts() []string {
+func (in *Input) controlPlaneHosts() []string {
 	var hosts []string
 
-	add := func(role v1alpha1.MachineRole, at string) {
-		if parsed, err := address.Parse(at); err == nil && role == v1alpha1.RoleControlPlane {
+	add := func(role planner.Role, at string, counts bool) {
+		if parsed, err := address.Parse(at); err == nil && role == planner.ControlPlane && counts {
 			hosts = append(hosts, parsed.Host())
 		}
 	}
-
-	for _, l := range f.Listed {
-		if l.Parameters.Approved {
-			add(l.Role, l.Parameters.Address)
-		}
+	for _, l := range in.Roster.Spec.Listed {
+		add(l.Role, l.Address, l.Approved)
 	}
-
-	for _, m := range f.Machines {
-		if m.Approved {
-			add(m.Role, m.forProvider("address"))
-		}
+	for _, m := range in.Machines {
+		add(m.Role, m.Address, m.Approved)
 	}
-
-	for _, vm := range f.VMs {
-		if !vm.Deleting && vm.Record.Phase != Retiring {
-			add(vm.Record.Role, machineclass.Read(vm.Record.Expressions, vm.Object).Address)
-		}
+	for _, vm := range in.VMs {
+		add(vm.Role, vm.Report.Address, !vm.Deleting && vm.Phase != planner.Retiring)
 	}
-
 	slices.Sort(hosts)
 
 	return slices.Compact(hosts)
 }
 
 // evaluateEndpoint returns the endpoint from the class, or the reason why a usable class gives none.
-func (f *Facts) evaluateEndpoint(g *Group) (url, waiting string) {
+func (in *Input) evaluateEndpoint(g *Group, problem *machineclass.Problem) (url, waiting string) {
 	switch {
-	case g.Use == nil:
-		return "", ""
 	case g.Use.Class.Spec.Endpoint == nil:
 		return "", fmt.Sprintf("TalosMachineClass %q has no endpoint. Set spec.endpoint", g.From.Class)
-	case f.Endpoint.Problem != nil:
-		return "", f.Endpoint.Problem.Message
+	case problem != nil:
+		return "", problem.Message
 	}
 
 	objects, failure := map[string]any{}, ""
 
-	for _, name := range slices.Sorted(maps.Keys(f.EndpointResources)) {
-		r := f.EndpointResources[name]
+	for _, name := range slices.Sorted(maps.Keys(in.EndpointResources)) {
+		r := in.EndpointResources[name]
 		objects[name] = r.Object
 
 		if message := machineclass.ReadError("", r.Object); message != "" && failure == "" {
-			failure = fmt.Sprintf("%s %q reports an error: %s", r.Record.kind().Kind, endpointName(*f, name), message)
+			failure = fmt.Sprintf("%s %q reports an error: %s", r.Record.kind().Kind, endpointName(in, name), message)
 		}
 	}
 
@@ -144,29 +131,31 @@ func (f *Facts) evaluateEndpoint(g *Group) (url, waiting string) {
 }
 
 // clusterWait explains why the TalosCluster of a topology with a class cannot be composed yet.
-func (f Facts) clusterWait() string {
-	if problem := f.controlPlaneGroup().Problem; problem != nil {
+func (in *Input) clusterWait(p Plan) string {
+	if problem := in.controlPlaneGroup().Problem; problem != nil {
 		return problem.Message
 	}
 
-	return f.Endpoint.Waiting
+	return p.Endpoint.Waiting
 }
 
-func endpointName(f Facts, name string) string { return f.Owner.Base() + "-" + prefixEndpoint + name }
+func endpointName(in *Input, name string) string {
+	return in.Owner.Base() + "-" + prefixEndpoint + name
+}
 
 // renderEndpoint adds the endpoint resources, and the Usages that keep them until the TalosCluster is gone.
-func renderEndpoint(f Facts, objects map[string]object) error {
-	for name, r := range f.Endpoint.Resources {
-		u, err := renderRecorded(f, endpointName(f, name), r, nil)
+func renderEndpoint(in *Input, p Plan, objects map[string]object) error {
+	for name, r := range p.Endpoint.Resources {
+		u, err := renderRecorded(in, endpointName(in, name), r, nil)
 		if err != nil {
 			return err
 		}
 
-		_, exists := f.EndpointResources[name]
+		_, exists := in.EndpointResources[name]
 		objects[prefixEndpoint+name] = object{u, exists}
 
-		if used := f.Usages[prefixEndpointUsage+name] != nil; used || (exists && f.Cluster.Exists) {
-			objects[prefixEndpointUsage+name] = object{renderDependency(f, u.GetName(), u, r, v1alpha1.TalosClusterKind, f.Owner.Base()), used}
+		if used := in.Usages[prefixEndpointUsage+name] != nil; used || (exists && in.Cluster.Exists) {
+			objects[prefixEndpointUsage+name] = object{renderDependency(in, u.GetName(), u, r, v1alpha1.TalosClusterKind, in.Owner.Base()), used}
 		}
 	}
 

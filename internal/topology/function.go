@@ -14,6 +14,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/planner"
 )
 
 // reasonRemoving is the reason of the event that is emitted when a machine is dropped from the desired state.
@@ -56,48 +57,51 @@ func (fn *Function) RunFunction(_ context.Context, req *fnv1.RunFunctionRequest)
 
 // compose fills in the response. If it returns an error, the desired state in the response is unchanged.
 func compose(req *fnv1.RunFunctionRequest, rsp *fnv1.RunFunctionResponse, now time.Time) error {
-	f, err := Parse(req, now)
+	in, err := Parse(req, now)
 	if err != nil {
 		return err
 	}
-	plan := Decide(f)
-	switch isBreakerOpen := !f.LookedAt.IsZero(); {
-	case plan.isBetweenSteps(f), isBreakerOpen && len(plan.VMs) > 0:
+	plan, err := in.plan()
+	if err != nil {
+		return err
+	}
+	switch isBreakerOpen := !in.LookedAt.IsZero(); {
+	case plan.isBetweenSteps(in), isBreakerOpen && len(plan.VMs) > 0:
 		rsp.Meta.Ttl = durationpb.New(stepTTL)
-	case isBreakerOpen, !f.isSettled(plan):
+	case isBreakerOpen, !in.isSettled(plan):
 		rsp.Meta.Ttl = durationpb.New(activeTTL)
 	}
-	objects, err := Render(f, plan)
+	objects, err := Render(in, plan)
 	if err != nil {
 		return err
 	}
-	status, err := Status(f, plan)
+	status, err := Status(in, plan)
 	if err != nil {
 		return err
 	}
-	rsp.Desired = mergeDesired(f, req.GetDesired(), objects, status)
-	rsp.Requirements = requirements(f)
-	rsp.Conditions = append(rsp.GetConditions(), Conditions(f, plan)...)
-	if f.SpecErr != nil {
-		response.Warning(rsp, f.SpecErr).TargetCompositeAndClaim()
+	rsp.Desired = mergeDesired(in, req.GetDesired(), objects, status)
+	rsp.Requirements = requirements(in)
+	rsp.Conditions = append(rsp.GetConditions(), Conditions(in, plan)...)
+	if plan.SpecErr != nil {
+		response.Warning(rsp, plan.SpecErr).TargetCompositeAndClaim()
 	}
-	if plan.Removal.Step == Drop {
+	if plan.Removal.Step == planner.Drop {
 		response.Normal(rsp, plan.Removal.Message).WithReason(reasonRemoving).TargetCompositeAndClaim()
 	}
 	return nil
 }
 
 // mergeDesired adds the objects and the status to the desired state from earlier functions in the pipeline.
-func mergeDesired(f Facts, before *fnv1.State, objects map[string]*fnv1.Resource, status *structpb.Struct) *fnv1.State {
-	composite := &fnv1.Resource{Resource: status, Ready: toReady(f.isUsable() && before.GetComposite().GetReady() != fnv1.Ready_READY_FALSE)}
+func mergeDesired(in *Input, before *fnv1.State, objects map[string]*fnv1.Resource, status *structpb.Struct) *fnv1.State {
+	composite := &fnv1.Resource{Resource: status, Ready: toReady(in.isUsable() && before.GetComposite().GetReady() != fnv1.Ready_READY_FALSE)}
 	for key, value := range before.GetComposite().GetResource().GetFields()["status"].GetStructValue().GetFields() {
 		if s := status.GetFields()["status"].GetStructValue(); s.GetFields()[key] == nil {
 			s.Fields[key] = value
 		}
 	}
 	composite.ConnectionDetails = maps.Clone(before.GetComposite().GetConnectionDetails())
-	if f.Owner.Claim != "" && len(f.Cluster.Connection) > 0 {
-		composite.ConnectionDetails = f.Cluster.Connection
+	if in.Owner.Claim != "" && len(in.Cluster.Connection) > 0 {
+		composite.ConnectionDetails = in.Cluster.Connection
 	}
 	resources := map[string]*fnv1.Resource{}
 	maps.Copy(resources, before.GetResources())
@@ -107,24 +111,24 @@ func mergeDesired(f Facts, before *fnv1.State, objects map[string]*fnv1.Resource
 
 // requirements requests every TalosMachine with the label of the topology, which includes dropped machines until they are deleted. It
 // also requests the remaining objects of an earlier topology with the same name, and the inventories and classes that the spec refers to.
-func requirements(f Facts) *fnv1.Requirements {
+func requirements(in *Input) *fnv1.Requirements {
 	all := map[string]*fnv1.ResourceSelector{
 		requiredCluster: {
 			ApiVersion: v1alpha1.SchemeGroupVersion.String(),
 			Kind:       v1alpha1.TalosClusterKind,
-			Namespace:  &f.Owner.Namespace,
-			Match:      &fnv1.ResourceSelector_MatchName{MatchName: f.Owner.Base()},
+			Namespace:  &in.Owner.Namespace,
+			Match:      &fnv1.ResourceSelector_MatchName{MatchName: in.Owner.Base()},
 		},
 		requiredMachines: {
 			ApiVersion: v1alpha1.SchemeGroupVersion.String(),
 			Kind:       v1alpha1.TalosMachineKind,
-			Namespace:  &f.Owner.Namespace,
+			Namespace:  &in.Owner.Namespace,
 			Match: &fnv1.ResourceSelector_MatchLabels{
-				MatchLabels: &fnv1.MatchLabels{Labels: map[string]string{topology.LabelTopology: f.Owner.Base()}},
+				MatchLabels: &fnv1.MatchLabels{Labels: map[string]string{topology.LabelTopology: in.Owner.Base()}},
 			},
 		},
 	}
-	requireInventories(f, all)
-	requireClasses(f, all)
+	requireInventories(in, all)
+	requireClasses(in, all)
 	return &fnv1.Requirements{Resources: all}
 }

@@ -1,163 +1,136 @@
 package topology
 
 import (
-	"fmt"
+	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	protection "github.com/crossplane/crossplane/apis/v2/protection/v1beta1"
+	corev1 "k8s.io/api/core/v1"
+
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
-	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/machineclass"
+	"github.com/maesh/provider-ichor/internal/decide/planner"
+	"github.com/maesh/provider-ichor/internal/schedule"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
-// A Plan is the desired state of the machines.
+// A Plan is the result of the planner, together with the objects that it refers to.
 type Plan struct {
-	// Machines are the desired machines, sorted by name.
-	Machines []Planned
-	// Kept names the desired machines that are neither listed nor requested for removal.
-	Kept []string
-	// Removal is the progress of the requested removals.
-	Removal Removal
-	// VMs is the desired state of the VMs, sorted by name.
-	VMs []PlannedVM
+	planner.Result
+
+	// Planned and VMs have the order of Result.Machines and Result.Instances.
+	Planned  []Planned
+	VMs      []PlannedVM
+	Endpoint Endpoint
+	// CanComposeCluster is true if the endpoint and the versions are known. They may be missing if they come from a class.
+	CanComposeCluster bool
 }
 
-// Planned is a desired machine. Its spec comes from the topology if it is listed, and from the observed TalosMachine otherwise.
+// Planned is a desired machine.
 type Planned struct {
-	Name   string
-	Listed *roster.Machine
-	// Observed is the existing TalosMachine, or nil.
-	Observed *Machine
-	// Allow is true if the machine should have the allow-delete annotation.
-	Allow bool
+	planner.Desired
+
+	// Existing is its TalosMachine, or nil.
+	Existing *Machine
 }
 
 // Ready reports whether the machine's Ready condition is true.
-func (p Planned) Ready() bool { return p.Observed != nil && p.Observed.Ready.True() }
+func (p Planned) Ready() bool { return p.Existing != nil && p.Existing.Ready.True() }
 
-// isApproved reports whether the machine is approved in the topology or in its TalosMachine.
-func (p Planned) isApproved() bool {
-	return (p.Listed != nil && p.Listed.Parameters.Approved) || (p.Observed != nil && p.Observed.Approved)
+// A PlannedVM is the desired state of the VM of a machine.
+type PlannedVM struct {
+	*planner.Instance
+
+	// Record is the record to write, without its history. It is empty if the machine has no VM.
+	Record Record
 }
 
-// Role returns the role of the machine.
-func (p Planned) Role() v1alpha1.MachineRole {
-	if p.Listed != nil {
-		return p.Listed.Role
+// plan runs the planner.
+func (in *Input) plan() (Plan, error) {
+	p, o := Plan{Endpoint: in.endpoint()}, in.observed()
+	p.CanComposeCluster = p.Endpoint.URL != "" && in.Spec.Versions.Talos != ""
+	o.CanComposeCluster, o.IsEndpointStuck = p.CanComposeCluster, p.Endpoint.Waiting != "" || p.Endpoint.Problem != nil
+	if p.Result = planner.Plan(o); p.SpecErr != nil {
+		p.Endpoint = in.keptEndpoint()
 	}
-	return p.Observed.Role
+	for _, m := range p.Machines {
+		p.Planned = append(p.Planned, Planned{Desired: m, Existing: in.Machines[m.Name]})
+	}
+	for _, m := range p.Instances {
+		v, err := PlannedVM{Instance: m}, error(nil)
+		switch {
+		case m.New:
+			v.Record, err = in.group(m.Group.Role, m.Group.Pool).record(m.Name)
+		case m.VM != nil && m.Group != nil:
+			v.Record = in.VMs[m.Name].Updated
+		case m.VM != nil:
+			v.Record = in.VMs[m.Name].Record
+		}
+		if p.VMs = append(p.VMs, v); err != nil {
+			return p, err
+		}
+	}
+	return p, nil
 }
 
-// Decide returns the desired state. It is a pure function: the same facts give the same plan.
-func Decide(f Facts) Plan {
-	var plan Plan
-
-	switch {
-	case f.awaitsTeardown():
-		return Plan{Removal: Removal{Step: Nothing, Reason: topology.ReasonNothingToRemove}}
-	case f.SpecErr != nil:
-		plan = keepObserved(f)
-	default:
-		plan = planMachines(f)
+// observed returns the input of the planner, except for the state of the endpoint.
+func (in *Input) observed() planner.Observed {
+	o := planner.Observed{
+		Spec: in.Roster.Spec, SpecErr: in.SpecErr, Now: in.Now, Cluster: in.Cluster.Cluster, IsComplete: in.Complete, ClassVMs: in.ClassVMs,
+		HasPredecessor: len(in.Earlier) > 0, HasOtherResources: in.Secret != nil || len(in.EndpointResources) > 0,
+		Usages: map[string]bool{}, Taken: maps.Clone(in.VMNames),
 	}
-
-	// A TalosMachine cannot be removed without its TalosCluster, so none is created before it.
-	plan.Machines = slices.DeleteFunc(plan.Machines, func(m Planned) bool { return m.Observed == nil && !f.canComposeCluster() })
-	plan.VMs = planVMs(f, plan)
-
-	return plan
+	o.Groups, o.Paused = nil, in.Spec.Rollout.Paused
+	for _, g := range in.Groups {
+		o.Groups = append(o.Groups, g.Group.Group)
+	}
+	if len(o.Groups) > 0 {
+		o.Size = roster.Size(in.Owner.Base(), in.Spec)
+	}
+	if opens, invalid := schedule.NextWindow(in.Spec.Rollout.Windows, in.Now); invalid != nil {
+		o.WindowErr = invalid.Error()
+	} else {
+		o.Opens = opens
+	}
+	for _, name := range slices.Sorted(maps.Keys(in.Machines)) {
+		o.Machines = append(o.Machines, in.Machines[name].Machine)
+	}
+	for _, name := range slices.Sorted(maps.Keys(in.VMs)) {
+		o.VMs, o.Size = append(o.VMs, in.VMs[name].VM), o.Size+in.VMs[name].Updated.size()
+	}
+	for name := range in.Foreign {
+		o.Taken[o.ObjectName(name)] = true
+	}
+	for name, usage := range in.Usages {
+		if machine, isOfVM := strings.CutPrefix(name, prefixVMUsage); isOfVM {
+			o.Usages[machine] = isEffective(usage)
+		}
+	}
+	return o
 }
 
-// planMachines returns the plan for the machines of a valid topology.
-func planMachines(f Facts) Plan {
-	plan := Plan{Removal: decideRemoval(f)}
-	for i := range f.Listed {
-		l := &f.Listed[i]
-		m, exists := f.machine(l.Name)
-		if f.isRemovalRequested(l.Name) && (!exists || f.isLeaving(m)) {
-			continue // The machine is removed or being removed. Desiring it would re-create it.
-		}
-		p := Planned{Name: l.Name, Listed: l}
-		if exists {
-			p.Observed = &m
-		}
-		plan.Machines = append(plan.Machines, p)
-	}
-	for _, m := range f.Machines {
-		// Desiring a machine that is already being deleted does not protect it, and would re-create it afterwards.
-		if f.isListed(m.Name) || f.isLeaving(m) {
-			continue
-		}
-		plan.Machines = append(plan.Machines, Planned{Name: m.Name, Observed: &m})
-		if !f.isRemovalRequested(m.Name) {
-			plan.Kept = append(plan.Kept, m.Name)
-		}
-	}
-	switch plan.Removal.Step {
-	case Allow:
-		for i := range plan.Machines {
-			plan.Machines[i].Allow = plan.Machines[i].Name == plan.Removal.Machine
-		}
-	case Drop:
-		plan.Machines = slices.DeleteFunc(plan.Machines, func(p Planned) bool { return p.Name == plan.Removal.Machine })
-	case Nothing, Watch:
-	}
-	slices.SortFunc(plan.Machines, func(a, b Planned) int { return strings.Compare(a.Name, b.Name) })
-	slices.Sort(plan.Kept)
-	return plan
+// isEffective reports whether a Usage exists, is ready, and is not being deleted.
+func isEffective(u *protection.Usage) bool {
+	return u != nil && u.GetDeletionTimestamp() == nil && u.Status.GetCondition(xpv2.TypeReady).Status == corev1.ConditionTrue
 }
 
-// keepObserved returns the plan for an invalid spec. It keeps all machines unchanged and starts no removal. Deletions in progress
-// continue.
-func keepObserved(f Facts) Plan {
-	plan := Plan{Removal: decideRemoval(f)}
-	if plan.Removal.Step == Allow || plan.Removal.Step == Drop {
-		plan.Removal = Removal{Step: Nothing, Reason: topology.ReasonInvalid, Message: "No machine is removed until the topology is " +
-			"valid"}
+// vm returns the VM of a machine from a class.
+func (p Plan) vm(name string) (PlannedVM, bool) {
+	if i, found := slices.BinarySearchFunc(p.VMs, name, func(v PlannedVM, name string) int { return cmp.Compare(v.Name, name) }); found {
+		return p.VMs[i], true
 	}
-	for _, m := range f.Machines {
-		if m.Referenced && !m.Deleting {
-			plan.Machines = append(plan.Machines, Planned{Name: m.Name, Observed: &m})
-		}
-	}
-	return plan
+	return PlannedVM{}, false
 }
 
-// applyClasses determines the machines that come from classes: which ones stay, which are removed, and which VMs are added.
-func (f *Facts) applyClasses() {
-	for _, m := range f.Members {
-		f.markUnwanted(m)
-	}
+// composesNothing reports whether there is nothing to keep or protect.
+func (p Plan) composesNothing() bool { return p.AwaitsTeardown || (p.SpecErr != nil && p.IsNew) }
 
-	for i := range f.Groups {
-		if g := &f.Groups[i]; g.Use != nil {
-			f.shrink(g)
-			f.repair(g)
-		}
-	}
-
-	for _, m := range f.Members {
-		if m.Group != nil {
-			f.listMember(m)
-		}
-	}
-
-	for i := range f.Groups {
-		g := &f.Groups[i]
-		for missing := f.desiredVMs(g) - len(f.wanted(g)); g.Use != nil && missing > 0; missing-- {
-			if problem := f.addVM(g); problem != nil {
-				f.reportf(g, problem.Reason, "only %d of %d machines can be created: %s", g.Count-missing, g.Count, problem.Message)
-
-				break
-			}
-		}
-	}
-
-	f.startReplacement()
-}
-
-// reportf adds a problem of a group to the VMsReady condition.
-func (f *Facts) reportf(g *Group, reason, format string, args ...any) {
-	f.Problems = append(f.Problems, machineclass.Problem{Reason: reason, Message: g.String() + ": " + fmt.Sprintf(format, args...)})
+// isSettled reports whether no change is in progress.
+func (in *Input) isSettled(p Plan) bool {
+	return in.isUsable() && !in.Owner.AllowDelete && !in.Owner.Unsynced &&
+		!slices.ContainsFunc(p.VMs, func(v PlannedVM) bool { return v.Unwanted || v.Machine == nil || !v.Machine.Approved }) &&
+		p.Removal.Reason == topology.ReasonNothingToRemove &&
+		!slices.ContainsFunc(p.Planned, func(m Planned) bool { return m.Approved && !m.Ready() })
 }

@@ -17,6 +17,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
@@ -24,28 +25,28 @@ import (
 const secretType corev1.SecretType = "connection.crossplane.io/v1alpha1"
 
 // Render returns the composed resources of a plan, by composed resource name.
-func Render(f Facts, p Plan) (map[string]*fnv1.Resource, error) {
+func Render(in *Input, p Plan) (map[string]*fnv1.Resource, error) {
 	out := map[string]*fnv1.Resource{}
-	if f.awaitsTeardown() || (f.SpecErr != nil && f.isNew()) {
-		return out, nil // There is nothing to keep or protect.
+	if p.composesNothing() {
+		return out, nil
 	}
-	objects := renderUsages(f)
-	if f.SpecErr == nil && f.canComposeCluster() {
-		objects[nameCluster] = object{renderCluster(f), f.Cluster.Ready.True()}
-	} else if f.Cluster.Exists {
+	objects := renderUsages(in)
+	if p.SpecErr == nil && p.CanComposeCluster {
+		objects[nameCluster] = object{renderCluster(in, p), in.Cluster.Ready.True()}
+	} else if in.Cluster.Exists {
 		objects[nameCluster] = object{
-			renderKept(f, v1alpha1.TalosClusterKind, f.Owner.Base(), "", f.Owner.AllowDelete, f.Cluster.Spec),
-			f.Cluster.Ready.True(),
+			renderKept(in, v1alpha1.TalosClusterKind, in.Owner.Base(), "", in.Owner.AllowDelete, in.Cluster.Spec),
+			in.Cluster.Ready.True(),
 		}
 	}
-	if secret := renderConnectionSecret(f); secret != nil {
-		objects[nameConnection] = object{secret, f.Secret != nil}
+	if secret := renderConnectionSecret(in); secret != nil {
+		objects[nameConnection] = object{secret, in.Secret != nil}
 	}
-	for _, m := range p.Machines {
-		objects[prefixMachine+m.Name] = object{renderPlanned(f, m), m.Ready()}
+	for _, m := range p.Planned {
+		objects[prefixMachine+m.Name] = object{renderPlanned(in, p, m), m.Ready()}
 	}
 
-	if err := cmp.Or(renderVMs(f, p, objects), renderEndpoint(f, objects)); err != nil {
+	if err := cmp.Or(renderVMs(in, p, objects), renderEndpoint(in, p, objects)); err != nil {
 		return nil, err
 	}
 
@@ -72,19 +73,20 @@ func toReady(is bool) fnv1.Ready {
 	return fnv1.Ready_READY_FALSE
 }
 
-func renderCluster(f Facts) *v1alpha1.TalosCluster {
-	s := f.Spec
+func renderCluster(in *Input, p Plan) *v1alpha1.TalosCluster {
+	s := in.Spec
+	s.Endpoint = p.Endpoint.URL
 	return &v1alpha1.TalosCluster{
 		TypeMeta: metav1.TypeMeta{APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosClusterKind},
 		ObjectMeta: metav1.ObjectMeta{
-			Name: f.Owner.Base(), Namespace: f.Owner.Namespace,
-			Labels:      map[string]string{topology.LabelTopology: f.Owner.Base()},
-			Annotations: allowDeleteAnnotations(f.Owner.AllowDelete),
+			Name: in.Owner.Base(), Namespace: in.Owner.Namespace,
+			Labels:      map[string]string{topology.LabelTopology: in.Owner.Base()},
+			Annotations: allowDeleteAnnotations(in.Owner.AllowDelete),
 		},
 		Spec: v1alpha1.TalosClusterSpec{
 			ManagedResourceSpec: xpv2.ManagedResourceSpec{
 				ProviderConfigReference:          s.ProviderConfigRef,
-				WriteConnectionSecretToReference: &xpv2.LocalSecretReference{Name: f.Owner.Base() + "-cluster-connection"},
+				WriteConnectionSecretToReference: &xpv2.LocalSecretReference{Name: in.Owner.Base() + "-cluster-connection"},
 			},
 			ForProvider: roster.Cluster(s),
 		},
@@ -92,34 +94,34 @@ func renderCluster(f Facts) *v1alpha1.TalosCluster {
 }
 
 // renderPlanned returns the TalosMachine for a listed or kept machine.
-func renderPlanned(f Facts, m Planned) metav1.Object {
+func renderPlanned(in *Input, p Plan, m Planned) metav1.Object {
 	var o metav1.Object
-	if m.Listed != nil {
-		o = renderMachine(f, m)
-	} else {
-		o = renderKept(f, v1alpha1.TalosMachineKind, machineName(f, m.Name), m.Observed.Pool, m.Allow, m.Observed.Spec)
+	vm, hasVM := p.vm(m.Name)
+	switch {
+	case m.Source == planner.Kept:
+		o = renderKept(in, v1alpha1.TalosMachineKind, machineName(in, m.Name), m.Pool, m.Allow, m.Existing.Spec)
+	case hasVM && vm.VM == nil:
+		o = renderMachine(in, m, in.Roster.Parameters(m.Entry, m.Existing.Install, m.Existing.Disposable))
+	default:
+		o = renderMachine(in, m, in.Roster.Parameters(m.Entry, vm.Record.Install, vm.Record.DestroysDisk))
 	}
-
-	if member := f.member(m.Name); member != nil {
-		meta.AddAnnotations(o, map[string]string{topology.AnnotationVM: member.resource(f)})
+	if hasVM {
+		meta.AddAnnotations(o, map[string]string{topology.AnnotationVM: vm.resource(in)})
 	}
-
 	return o
 }
 
 // renderMachine returns the TalosMachine for a listed machine.
-func renderMachine(f Facts, p Planned) *v1alpha1.TalosMachine {
-	parameters := p.Listed.Parameters
-	parameters.ClusterRef = &v1alpha1.ClusterReference{Name: f.Owner.Base()}
+func renderMachine(in *Input, p Planned, parameters v1alpha1.TalosMachineParameters) *v1alpha1.TalosMachine {
 	return &v1alpha1.TalosMachine{
 		TypeMeta: metav1.TypeMeta{APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosMachineKind},
 		ObjectMeta: metav1.ObjectMeta{
-			Name: machineName(f, p.Name), Namespace: f.Owner.Namespace,
-			Labels:      labels(f, p.Listed.Pool),
+			Name: machineName(in, p.Name), Namespace: in.Owner.Namespace,
+			Labels:      labels(in, p.Pool),
 			Annotations: allowDeleteAnnotations(p.Allow),
 		},
 		Spec: v1alpha1.TalosMachineSpec{
-			ManagedResourceSpec: xpv2.ManagedResourceSpec{ProviderConfigReference: f.Spec.ProviderConfigRef},
+			ManagedResourceSpec: xpv2.ManagedResourceSpec{ProviderConfigReference: in.Spec.ProviderConfigRef},
 			ForProvider:         parameters,
 		},
 	}
@@ -127,7 +129,7 @@ func renderMachine(f Facts, p Planned) *v1alpha1.TalosMachine {
 
 // renderKept returns an object with its observed spec. It omits the fields that the function does not own: policies, status and foreign
 // annotations.
-func renderKept(f Facts, kind, name, pool string, allow bool, was map[string]any) *unstructured.Unstructured {
+func renderKept(in *Input, kind, name, pool string, allow bool, was map[string]any) *unstructured.Unstructured {
 	spec := map[string]any{}
 	for _, field := range []string{"forProvider", "providerConfigRef", "writeConnectionSecretToRef"} {
 		if value, exists := was[field]; exists {
@@ -137,19 +139,19 @@ func renderKept(f Facts, kind, name, pool string, allow bool, was map[string]any
 	u := &unstructured.Unstructured{Object: map[string]any{"spec": spec}}
 	u.SetAPIVersion(v1alpha1.SchemeGroupVersion.String())
 	u.SetKind(kind)
-	u.SetNamespace(f.Owner.Namespace)
+	u.SetNamespace(in.Owner.Namespace)
 	u.SetName(name)
-	u.SetLabels(labels(f, pool))
+	u.SetLabels(labels(in, pool))
 	if annotations := allowDeleteAnnotations(allow); annotations != nil {
 		u.SetAnnotations(annotations)
 	}
 	return u
 }
 
-func machineName(f Facts, name string) string { return f.Owner.Base() + "-" + name }
+func machineName(in *Input, name string) string { return in.Owner.Base() + "-" + name }
 
-func labels(f Facts, pool string) map[string]string {
-	l := map[string]string{topology.LabelTopology: f.Owner.Base()}
+func labels(in *Input, pool string) map[string]string {
+	l := map[string]string{topology.LabelTopology: in.Owner.Base()}
 	if pool != "" {
 		l[topology.LabelPool] = pool
 	}
@@ -165,16 +167,16 @@ func allowDeleteAnnotations(allow bool) map[string]string {
 
 // renderConnectionSecret returns the connection Secret for a topology without a claim. Crossplane publishes the Secret of a claim. The
 // last published data is kept while the cluster reports no connection details.
-func renderConnectionSecret(f Facts) *corev1.Secret {
-	data := connectionDetails(f)
-	if f.Owner.Claim != "" || (len(data) == 0 && f.Secret == nil) {
+func renderConnectionSecret(in *Input) *corev1.Secret {
+	data := connectionDetails(in)
+	if in.Owner.Claim != "" || (len(data) == 0 && in.Secret == nil) {
 		return nil
 	}
 	return &corev1.Secret{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
 		ObjectMeta: metav1.ObjectMeta{
-			Name: f.Owner.Base() + "-connection", Namespace: f.Owner.Namespace,
-			Labels: map[string]string{topology.LabelTopology: f.Owner.Base()},
+			Name: in.Owner.Base() + "-connection", Namespace: in.Owner.Namespace,
+			Labels: map[string]string{topology.LabelTopology: in.Owner.Base()},
 		},
 		Type: secretType,
 		Data: data,
@@ -182,28 +184,28 @@ func renderConnectionSecret(f Facts) *corev1.Secret {
 }
 
 // connectionDetails returns the current connection details of the cluster, or the last published ones.
-func connectionDetails(f Facts) map[string][]byte {
-	if len(f.Cluster.Connection) > 0 {
-		return f.Cluster.Connection
+func connectionDetails(in *Input) map[string][]byte {
+	if len(in.Cluster.Connection) > 0 {
+		return in.Cluster.Connection
 	}
-	return f.Secret
+	return in.Secret
 }
 
 // renderUsages returns the Usages that protect the topology and its claim from deletion until the user allows it. Crossplane deletes a
 // topology immediately and leaves its composed resources to the garbage collector. Without a Usage, a refused teardown would leave a
 // running cluster without its topology.
-func renderUsages(f Facts) map[string]object {
-	if f.Owner.AllowDelete {
+func renderUsages(in *Input) map[string]object {
+	if in.Owner.AllowDelete {
 		return map[string]object{}
 	}
-	o := f.Owner
-	_, seen := f.Guards[nameGuard]
+	o := in.Owner
+	_, seen := in.Guards[nameGuard]
 	if o.Claim == "" {
-		return map[string]object{nameGuard: {newUsage(f, o.Name, o.APIVersion, o.Kind), seen}}
+		return map[string]object{nameGuard: {newUsage(in, o.Name, o.APIVersion, o.Kind), seen}}
 	}
-	_, claimSeen := f.Guards[nameClaimGuard]
+	_, claimSeen := in.Guards[nameClaimGuard]
 	return map[string]object{
-		nameClaimGuard: {newUsage(f, o.Claim, o.ClaimAPIVersion, o.ClaimKind), claimSeen},
+		nameClaimGuard: {newUsage(in, o.Claim, o.ClaimAPIVersion, o.ClaimKind), claimSeen},
 		nameGuard: {&protection.ClusterUsage{
 			TypeMeta:   metav1.TypeMeta{APIVersion: protection.SchemeGroupVersion.String(), Kind: protection.ClusterUsageKind},
 			ObjectMeta: metav1.ObjectMeta{Name: o.Name + "-deletion-guard"},
@@ -215,10 +217,10 @@ func renderUsages(f Facts) map[string]object {
 	}
 }
 
-func newUsage(f Facts, name, apiVersion, kind string) *protection.Usage {
+func newUsage(in *Input, name, apiVersion, kind string) *protection.Usage {
 	return &protection.Usage{
 		TypeMeta:   metav1.TypeMeta{APIVersion: protection.SchemeGroupVersion.String(), Kind: protection.UsageKind},
-		ObjectMeta: metav1.ObjectMeta{Name: f.Owner.Base() + "-deletion-guard", Namespace: f.Owner.Namespace},
+		ObjectMeta: metav1.ObjectMeta{Name: in.Owner.Base() + "-deletion-guard", Namespace: in.Owner.Namespace},
 		Spec: protection.UsageSpec{
 			Of:     protection.NamespacedResource{APIVersion: apiVersion, Kind: kind, ResourceRef: &protection.NamespacedResourceRef{Name: name}},
 			Reason: ptr.To(guardReason(kind, name)),

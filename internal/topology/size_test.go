@@ -32,12 +32,14 @@ func TestSizeEstimate(t *testing.T) {
 			for i := range 100 {
 				pool.Machines = append(pool.Machines, topology.Machine{Name: fmt.Sprint("w-", i), Address: fmt.Sprint("192.0.2.", i), Approved: true})
 			}
-			f := Facts{Owner: Owner{Name: "prod", Namespace: "production"}, Complete: true}
+			f := &Input{Owner: Owner{Name: "prod", Namespace: "production"}, Complete: true}
 			f.Spec.Pools = []topology.Pool{pool}
 			f.Spec.ProviderConfigRef = &xpv2.ProviderConfigReference{Kind: v1alpha1.ClusterProviderConfigKind, Name: "default"}
-			var plan Plan
-			for _, m := range roster.List(f.Spec) {
-				plan.Machines = append(plan.Machines, Planned{Name: m.Name, Listed: &m})
+			f.Spec.Endpoint, f.Spec.Versions.Talos = "https://192.0.2.10:6443", "v1.13.9"
+			f.Roster = roster.New("prod", f.Spec, nil)
+			plan, err := f.plan()
+			if err != nil || len(plan.Machines) != len(pool.Machines) {
+				t.Fatalf("got %d machines and the error %v", len(plan.Machines), err)
 			}
 			resources, err := Render(f, plan)
 			if err != nil {

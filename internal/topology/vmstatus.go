@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
-	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/machineclass"
 )
 
@@ -19,12 +19,12 @@ import (
 const defaultAddressTimeout = 10 * time.Minute
 
 // vmStatuses returns the state of each VM.
-func vmStatuses(f Facts, p Plan) []topology.VMStatus {
+func vmStatuses(in *Input, p Plan) []topology.VMStatus {
 	var out []topology.VMStatus
 
 	for _, v := range p.VMs {
 		s := topology.VMStatus{
-			Machine: v.Name, Pool: v.Record.Pool, Class: v.Record.Class, Resource: v.resource(f), Address: v.Report.Address, Outdated: v.Outdated,
+			Machine: v.Name, Pool: v.Record.Pool, Class: v.Record.Class, Resource: v.resource(in), Address: v.Report.Address, Outdated: v.Outdated,
 		}
 		if v.VM != nil || v.New {
 			s.Revision = v.Record.revision()
@@ -32,7 +32,7 @@ func vmStatuses(f Facts, p Plan) []topology.VMStatus {
 			s.Pool = v.Machine.Pool
 		}
 
-		s.State, s.Message = v.state(f)
+		s.State, s.Message = v.state(in, p)
 		out = append(out, s)
 	}
 
@@ -40,9 +40,9 @@ func vmStatuses(f Facts, p Plan) []topology.VMStatus {
 }
 
 // state returns the state of a VM, and a message if there is a problem.
-func (v PlannedVM) state(f Facts) (state, message string) {
+func (v PlannedVM) state(in *Input, p Plan) (state, message string) {
 	replace := fmt.Sprintf("To replace the VM, add %s to spec.removals", v.Name)
-	if v.hasJoined() && v.Machine.Role == v1alpha1.RoleControlPlane && f.approvedControlPlanes() == 1 {
+	if v.HasJoined() && v.Machine.Role == planner.ControlPlane && p.ControlPlanes == 1 {
 		replace = "This is the only control plane node: if it is lost, rebuild the cluster from a snapshot"
 	}
 
@@ -51,12 +51,12 @@ func (v PlannedVM) state(f Facts) (state, message string) {
 		return topology.ReasonProvisioning, ""
 	case v.Waiting != "":
 		return topology.ReasonVMKept, "The VM is not deleted, because " + v.Waiting
-	case v.Machine == nil && v.Unwanted, v.Machine != nil && f.isLeaving(*v.Machine):
-		return topology.ReasonDeleting, v.deletionMessage(f)
-	case !v.hasLiveVM():
+	case v.Machine == nil && v.Unwanted, v.Leaving:
+		return topology.ReasonDeleting, v.deletionMessage(in)
+	case !v.HasLiveVM():
 		return topology.ReasonVMDeleted, "The VM was deleted outside of the topology and is not created again. " + replace
-	case v.changedIdentity() != "":
-		return topology.ReasonIdentityChanged, fmt.Sprintf("The VM reports %s, so it is a different machine. %s", v.changedIdentity(), replace)
+	case v.ChangedIdentity() != "":
+		return topology.ReasonIdentityChanged, fmt.Sprintf("The VM reports %s, so it is a different machine. %s", v.ChangedIdentity(), replace)
 	case v.Conflict != "":
 		return topology.ReasonAddressConflict, fmt.Sprintf("The VM reports the address %s, which is in use for machine %s. Restore the previous "+
 			"addresses, or add %[2]s to spec.removals if it no longer has this address", v.Report.Address, v.Conflict)
@@ -67,48 +67,48 @@ func (v PlannedVM) state(f Facts) (state, message string) {
 		return v.memberState(replace)
 	}
 
-	return v.startupState(f, replace)
+	return v.startupState(in, replace)
 }
 
 // memberState returns the state of a VM whose machine is approved.
 func (v PlannedVM) memberState(replace string) (state, message string) {
 	if v.Report.Address == "" {
 		return topology.ReasonAddressLost, fmt.Sprintf("The VM no longer reports an address, so its TalosMachine keeps %s. %s",
-			v.Machine.forProvider("address"), replace)
+			v.Machine.Address, replace)
 	}
 
 	return topology.ReasonRunning, ""
 }
 
 // startupState returns the state of a VM whose machine is not approved yet.
-func (v PlannedVM) startupState(f Facts, replace string) (state, message string) {
+func (v PlannedVM) startupState(in *Input, replace string) (state, message string) {
 	timeout := defaultAddressTimeout
-	if v.isUsable() && v.Group.Use.Class.Spec.VM.AddressTimeout != nil {
-		timeout = v.Group.Use.Class.Spec.VM.AddressTimeout.Duration
+	if g := in.group(v.Record.Role, v.Record.Pool); v.IsUsable() && g.Use.Class.Spec.VM.AddressTimeout != nil {
+		timeout = g.Use.Class.Spec.VM.AddressTimeout.Duration
 	}
 
 	switch {
-	case v.Machine == nil && v.mayBeUntracked() && !v.isUsable():
+	case v.Machine == nil && v.MayBeUntracked() && !v.IsUsable():
 		return topology.ReasonVMKept, fmt.Sprintf("The VM has no TalosMachine, but may still be a cluster member. Restore its pool and its "+
 			"class to manage it again. To delete it without a drain, add %s to spec.removals", v.Name)
-	case v.Report.Waiting != "" && f.Now.Sub(v.VM.Created) >= timeout:
+	case v.Report.Waiting != "" && in.Now.Sub(v.VM.Created) >= timeout:
 		return topology.ReasonNoAddress, fmt.Sprintf("The VM was created more than %s ago, but %s. Check its console. %s",
 			duration.HumanDuration(timeout), v.Report.Waiting, replace)
-	case v.Machine != nil && v.isUsable() && v.Report.Waiting == "" && f.Now.Sub(v.Machine.Created) >= timeout:
+	case v.Machine != nil && v.IsUsable() && v.Report.Waiting == "" && in.Now.Sub(v.Machine.Created) >= timeout:
 		return topology.ReasonVMFailed, fmt.Sprintf("The machine is still not approved. Check the events of the topology, and that Usage %s-vm "+
-			"is ready. %s", machineName(f, v.Name), replace)
+			"is ready. %s", machineName(in, v.Name), replace)
 	}
 
 	return topology.ReasonProvisioning, ""
 }
 
 // deletionMessage reports what delays the deletion of a VM.
-func (v PlannedVM) deletionMessage(f Facts) string {
+func (v PlannedVM) deletionMessage(in *Input) string {
 	switch {
 	case v.VM == nil || v.Machine != nil:
 	case v.VM.Deleting && v.Report.Error != "":
 		return "The VM's provider reports: " + v.Report.Error
-	case v.VM.InUse && f.Usages[prefixVMUsage+v.Name] == nil:
+	case v.VM.InUse && in.Usages[prefixVMUsage+v.Name] == nil:
 		return "The VM is deleted when no Usage refers to it. If this persists, delete that Usage"
 	}
 
@@ -116,11 +116,11 @@ func (v PlannedVM) deletionMessage(f Facts) string {
 }
 
 // vmsReady returns the VMsReady condition. Problems of a class come first, then problems of single VMs, then changes in progress.
-func vmsReady(f Facts, p Plan) *fnv1.Condition {
-	problems := classProblems(f)
+func vmsReady(in *Input, p Plan) *fnv1.Condition {
+	problems := classProblems(in, p)
 	byState, outdated := map[string][]string{}, len(p.outdatedMachines())
 
-	for _, s := range vmStatuses(f, p) {
+	for _, s := range vmStatuses(in, p) {
 		byState[s.State] = append(byState[s.State], s.Machine)
 
 		if s.Message != "" {
@@ -139,11 +139,11 @@ func vmsReady(f Facts, p Plan) *fnv1.Condition {
 		}
 	case outdated > 0:
 		reason = topology.ReasonReplacing
-		message = fmt.Sprintf("%d of %d VMs are outdated; %s", outdated, len(p.VMs), cmp.Or(f.Replacing, "they are replaced one at a time"))
+		message = fmt.Sprintf("%d of %d VMs are outdated; %s", outdated, len(p.VMs), cmp.Or(p.Replacing, "they are replaced one at a time"))
 	case len(byState[topology.ReasonProvisioning]) > 0:
-		reason, message = topology.ReasonProvisioning, "Waiting for the VMs of "+joinTruncated(byState[topology.ReasonProvisioning])
+		reason, message = topology.ReasonProvisioning, "Waiting for the VMs of "+planner.JoinTruncated(byState[topology.ReasonProvisioning])
 	case len(byState[topology.ReasonDeleting]) > 0:
-		reason, message = topology.ReasonDeleting, "Deleting the VMs of "+joinTruncated(byState[topology.ReasonDeleting])
+		reason, message = topology.ReasonDeleting, "Deleting the VMs of "+planner.JoinTruncated(byState[topology.ReasonDeleting])
 	default:
 		return newCondition(topology.TypeVMsReady, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonRunning, "")
 	}
@@ -152,10 +152,10 @@ func vmsReady(f Facts, p Plan) *fnv1.Condition {
 }
 
 // classProblems returns the problems that concern a whole group.
-func classProblems(f Facts) []machineclass.Problem {
+func classProblems(in *Input, p Plan) []machineclass.Problem {
 	var problems []machineclass.Problem
 
-	for _, g := range f.Groups {
+	for _, g := range in.Groups {
 		if g.Problem != nil {
 			problems = append(problems, machineclass.Problem{
 				Reason: g.Problem.Reason, Message: fmt.Sprintf("No VM is created or removed for %s. %s", g.Group, g.Problem.Message),
@@ -163,16 +163,19 @@ func classProblems(f Facts) []machineclass.Problem {
 		}
 	}
 
-	if f.Endpoint.Problem != nil {
-		problems = append(problems, *f.Endpoint.Problem)
-	} else if f.Endpoint.Waiting != "" && f.Cluster.Exists {
+	if p.Endpoint.Problem != nil {
+		problems = append(problems, *p.Endpoint.Problem)
+	} else if p.Endpoint.Waiting != "" && in.Cluster.Exists {
 		problems = append(problems, machineclass.Problem{
 			Reason:  topology.ReasonAwaitingEndpoint,
-			Message: fmt.Sprintf("The cluster keeps the endpoint %s. %s", f.Cluster.Endpoint, f.Endpoint.Waiting),
+			Message: fmt.Sprintf("The cluster keeps the endpoint %s. %s", in.Cluster.Endpoint, p.Endpoint.Waiting),
 		})
 	}
 
-	return append(problems, f.Problems...)
+	for _, problem := range p.Problems {
+		problems = append(problems, machineclass.Problem{Reason: problem.Reason, Message: problem.Group + ": " + problem.Message})
+	}
+	return problems
 }
 
 // missingMachines returns the names of the wanted VMs that have no TalosMachine yet.
@@ -180,7 +183,7 @@ func (p Plan) missingMachines() []string {
 	var names []string
 
 	for _, v := range p.VMs {
-		if !v.Unwanted && !p.hasMachine(v.Name) && v.Machine == nil {
+		if !v.Unwanted && v.Machine == nil && !slices.ContainsFunc(p.Machines, func(m planner.Desired) bool { return m.Name == v.Name }) {
 			names = append(names, v.Name)
 		}
 	}
@@ -203,12 +206,12 @@ func (p Plan) outdatedMachines() []string {
 
 // isBetweenSteps reports whether a VM is in a sequence of short steps that each need a reconcile: from its creation to the approval of its
 // machine, at the start of its removal, or from the deletion of its TalosMachine to its own deletion.
-func (p Plan) isBetweenSteps(f Facts) bool {
+func (p Plan) isBetweenSteps(in *Input) bool {
 	return slices.ContainsFunc(p.VMs, func(v PlannedVM) bool {
-		state, _ := v.state(f)
+		state, _ := v.state(in, p)
 
-		return (state == topology.ReasonProvisioning && v.isUsable() && f.canComposeCluster() && !f.Owner.Unsynced) ||
+		return (state == topology.ReasonProvisioning && v.IsUsable() && p.CanComposeCluster && !in.Owner.Unsynced) ||
 			(state == topology.ReasonDeleting && v.Machine == nil && v.KeepVM) ||
-			(p.Removal.Machine == v.Name && p.Removal.Step != Watch)
+			(p.Removal.Machine == v.Name && p.Removal.Step != planner.Watch)
 	})
 }

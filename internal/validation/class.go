@@ -9,15 +9,8 @@ import (
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
-	"github.com/maesh/provider-ichor/internal/machineclass"
+	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
-)
-
-const (
-	// maxMachineName is the maximum length of a TalosMachine name, which is also the default hostname.
-	maxMachineName = 63
-	// maxMachineNumber has as many digits as the number of any machine from a class.
-	maxMachineNumber = 999
 )
 
 // approvedClasses holds the approved classes by name. Any other class can still change, so a topology is not validated against it.
@@ -56,61 +49,35 @@ func (classes approvedClasses) check(existing *v1alpha1.TalosCluster, before, no
 	return nil
 }
 
-// countVMs returns the number of VMs that a topology needs from each class. The composition function also counts other topologies.
+// countVMs returns the number of VMs that the planner creates from each class for a new topology, if no class has a limit.
 func countVMs(s topology.TalosTopologySpec) map[string]int {
-	listed := map[string]int{"": len(s.ControlPlanes.Machines)}
-	for _, p := range s.Pools {
-		listed[p.Name] = len(p.Machines)
+	o, counts := planner.Observed{Spec: roster.New("", s, nil).Spec, IsComplete: true}, map[string]int{}
+	for i := range o.Groups {
+		o.Groups[i].IsUsable, o.Groups[i].Limit = true, roster.MaxVMs
 	}
-	counts := map[string]int{}
-	for _, g := range roster.ClassGroups(s) {
-		counts[g.From.Class] += max(g.Count-listed[g.Pool], 0)
+	for _, m := range planner.Plan(o).Instances {
+		counts[m.Group.Class]++
 	}
 	return counts
 }
 
 // problems returns the problems of the groups that use a class. No message depends on a count, so scaling never adds a problem.
 func (classes approvedClasses) problems(existing *v1alpha1.TalosCluster, t *topology.TalosTopology) []error {
-	var all []error
-	prefixes := map[string]bool{}
-	for _, g := range roster.ClassGroups(t.Spec) {
-		add := func(err error) {
-			if err != nil {
-				all = append(all, fmt.Errorf("%s: %w", g, err))
-			}
-		}
-		first := g.MachineName(1)
-		if prefixes[first] {
-			add(fmt.Errorf("its machines would have the same names as the control plane nodes, such as %s. Rename the pool", first))
-		}
-		prefixes[first] = true
-		if name := t.GetName() + "-" + g.MachineName(maxMachineNumber); len(name) > maxMachineName {
-			add(fmt.Errorf("machine names such as %s would exceed %d characters. Shorten the name of the topology or the pool",
-				name, maxMachineName))
-		}
-		if g.Repair != nil && g.Repair.After.Duration <= 0 {
-			add(fieldError("repair.after", g.Repair.After.Duration.String(), "it must be a positive duration, such as 10m or 1h30m"))
-		}
-		class := classes[g.From.Class]
+	groups := roster.ClassGroups(t.Spec)
+	all := roster.CheckGroups(t.GetName(), groups)
+	for _, g := range groups {
+		class := classes[g.Class]
 		if class == nil {
 			continue
 		}
-		add(checkUse(class, t, g))
+		if _, problem := g.Resolve(class, t.GetNamespace(), t.GetName()); problem != nil {
+			all = append(all, fmt.Errorf("%s: %w", g, problem))
+		}
 		if g.Pool == "" && classes.versions(existing, t.Spec) == (v1alpha1.ClusterVersions{}) {
-			add(fmt.Errorf("spec.versions must be set, because TalosMachineClass %q has no versions", class.GetName()))
+			all = append(all, fmt.Errorf("%s: spec.versions must be set, because TalosMachineClass %q has no versions", g, g.Class))
 		}
 	}
 	return all
-}
-
-// checkUse returns an error unless a group may use its class, and the VM template can be rendered with the parameters of the group.
-func checkUse(class *v1alpha1.TalosMachineClass, t *topology.TalosTopology, g roster.Group) error {
-	use, problem := machineclass.Resolve(class, g.From, t.GetNamespace(), t.GetName())
-	if problem != nil {
-		return problem
-	}
-	_, err := use.RenderVM(machineclass.Machine{Name: g.MachineName(1), Role: g.Role, Pool: g.Pool})
-	return err
 }
 
 // versions returns the versions of a topology, or else of its existing cluster, or else of its class. The result is zero if none has any.

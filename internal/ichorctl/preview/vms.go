@@ -158,13 +158,13 @@ func (c *groupComposer) countOtherMachines() int {
 	}
 	maps.DeleteFunc(all, func(name string, m *v1alpha1.TalosMachine) bool {
 		isLeaving := m.GetDeletionTimestamp() != nil || slices.Contains(c.owner.Spec.Removals, strings.TrimPrefix(name, c.owner.GetName()+"-"))
-		return isLeaving || hasVM(m) || m.Spec.ForProvider.Role != c.group.Role || m.GetLabels()[topology.LabelPool] != c.group.Pool
+		return isLeaving || hasVM(m) || m.Spec.ForProvider.Role != v1alpha1.MachineRole(c.group.Role) || m.GetLabels()[topology.LabelPool] != c.group.Pool
 	})
 	return len(all)
 }
 
 func (c *groupComposer) classMachine(name string) machineclass.Machine {
-	return machineclass.Machine{Name: name, Role: c.group.Role, Pool: c.group.Pool}
+	return machineclass.Machine{Name: name, Role: v1alpha1.MachineRole(c.group.Role), Pool: c.group.Pool}
 }
 
 // render returns the VM of a machine and its revision. The revision is empty if the VM cannot be rendered.

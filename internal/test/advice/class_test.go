@@ -229,13 +229,13 @@ var classStories = []story{
 			w.topology.Spec.ControlPlanes.From, w.classPool().Name = &topologyv1.ClassSource{Class: className}, "cp"
 		}),
 		told: validityMessage, ends: hasRunningVMs,
-		ways: []follow{{words: "rename the pool", do: editingPool(func(p *topologyv1.Pool) { p.Name = "more" })}},
+		ways: []follow{{words: "Rename the pool", do: editingPool(func(p *topologyv1.Pool) { p.Name = "more" })}},
 	},
 	{
 		name:  "InvalidRepair",
 		begin: withClass(editingPool(func(p *topologyv1.Pool) { p.Repair = &topologyv1.Repair{} })),
 		told:  validityMessage, ends: hasRunningVMs,
-		ways: []follow{{words: "repair.after of pool", do: editingPool(func(p *topologyv1.Pool) { p.Repair.After.Duration = time.Hour })}},
+		ways: []follow{{words: "repair.after", do: editingPool(func(p *topologyv1.Pool) { p.Repair.After.Duration = time.Hour })}},
 	},
 	{
 		name:  "ClassAndInventory",

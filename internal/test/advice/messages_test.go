@@ -29,6 +29,7 @@ var speakers = []string{
 	"decide/install",
 	"decide/installer",
 	"decide/operation",
+	"decide/planner",
 	"decide/reboot",
 	"decide/rejoin",
 	"decide/removal",
@@ -43,6 +44,7 @@ var speakers = []string{
 	"machineclass",
 	"survey/drift",
 	"topology",
+	"topology/roster",
 	"validation",
 	"webhook",
 }

@@ -25,7 +25,7 @@ func TestDecisionsAreCovered(t *testing.T) {
 	profile := filepath.Join(t.TempDir(), "cover.out")
 	flags := slices.DeleteFunc(buildFlags(), func(flag string) bool { return flag == "-race" })
 	args := slices.Concat([]string{"test", "-short", "-vet=off", "-coverpkg=./internal/decide/...", "-coverprofile=" + profile},
-		flags, decides(asIs(t)))
+		flags, decides(asIs(t)), []string{"./internal/topology"}) // The scenarios of the composition function test the planner.
 	cmd := exec.CommandContext(t.Context(), "go", args...) //nolint:gosec // Nothing in it comes from elsewhere.
 	cmd.Dir = filepath.Join("..", "..", "..")
 	sources.Track(t, cmd.Dir)

@@ -85,6 +85,9 @@ var layout = map[string]layer{
 			"internal/compat", "internal/decide/step",
 		},
 	},
+	"internal/decide/planner": {
+		imports: []string{"apis/reasons", "internal/decide/approval"},
+	},
 	"internal/decide/rules": {
 		imports: []string{"internal/compat", "internal/decide/facts", "internal/decide/installer", "internal/decide/upgrade"},
 	},
@@ -170,9 +173,8 @@ var layout = map[string]layer{
 	"internal/version":         {},
 	"internal/validation": {
 		imports: []string{
-			"internal/decide/installer", "internal/decide/rules",
-			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/machineclass", "internal/spec",
-			"internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/decide/installer", "internal/decide/planner",
+			"internal/decide/rules", "internal/spec", "internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster",
 		},
 		never: both(noTalosAPI, noGRPC),
 	},
@@ -399,8 +401,8 @@ var layout = map[string]layer{
 	"apis/topology/v1alpha1": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/topology": {
 		imports: []string{
-			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/approval", "internal/identify",
-			"internal/machineclass", "internal/schedule", "internal/talos/address", "internal/topology/roster",
+			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/planner", "internal/machineclass",
+			"internal/schedule", "internal/talos/address", "internal/topology/roster",
 		},
 		never: noReconcile,
 	},
@@ -409,13 +411,16 @@ var layout = map[string]layer{
 		never:   both(noTalosAPI, noReconcile),
 	},
 	"internal/machineclass": {
-		imports: []string{"apis/topology/v1alpha1", "apis/v1alpha1", "internal/talos/address"},
+		imports: []string{"apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/planner", "internal/talos/address"},
 		never:   both(noTalosAPI, noReconcile),
 	},
 	"internal/schedule": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/topology/roster": {
-		imports: []string{"apis/topology/v1alpha1", "apis/v1alpha1", "internal/talos/address"},
-		never:   both(noTalosAPI, noReconcile),
+		imports: []string{
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/planner", "internal/identify", "internal/machineclass",
+			"internal/talos/address",
+		},
+		never: both(noTalosAPI, noReconcile),
 	},
 	"cmd/function-ichor-topology": {imports: []string{"internal/flags", "internal/topology", "internal/version"}, never: noReconcile},
 

@@ -24,6 +24,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/metrics"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
@@ -160,7 +161,7 @@ func checkVMRecords(t *testing.T, data string) {
 	rewritten, err := json.Marshal(records)
 	must(t, err)
 	checkSame(t, "the VM record", readFile(t, data, "vms.json"), rewritten)
-	for i, want := range []topology.Phase{topology.Pending, topology.Attached, topology.Retiring} {
+	for i, want := range []planner.Phase{planner.Pending, planner.Attached, planner.Retiring} {
 		if records[i].Phase != want {
 			t.Errorf("the phase %s is stored as %s", want, records[i].Phase)
 		}

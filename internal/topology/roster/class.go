@@ -2,7 +2,7 @@ package roster
 
 import (
 	"cmp"
-	"strconv"
+	"fmt"
 	"strings"
 	"time"
 
@@ -11,54 +11,76 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/planner"
+	"github.com/maesh/provider-ichor/internal/machineclass"
 )
 
 // A Group is the control plane or a pool whose machines come from a TalosMachineClass.
 type Group struct {
-	// Pool is empty for the control plane.
-	Pool string
-	Role v1alpha1.MachineRole
-	// Count is the desired number of machines, including listed ones.
-	Count    int
+	planner.Group
+
 	Settings topology.Settings
 	From     topology.ClassSource
 	Repair   *topology.Repair
 }
 
-// controlPlanePrefix starts the names of control plane nodes from a class.
-const controlPlanePrefix = "cp"
-
 // ClassGroups returns the groups that use a class: the control plane first, then the pools in spec order.
 func ClassGroups(s topology.TalosTopologySpec) []Group {
 	var out []Group
-	if c := s.ControlPlanes; c.From != nil {
-		out = append(out, Group{Role: v1alpha1.RoleControlPlane, Count: c.Count, Settings: c.Settings, From: *c.From})
+	add := func(g Group, role planner.Role, pool string, count int) {
+		if g.Group = (planner.Group{Pool: pool, Class: g.From.Class, Role: role, Count: count}); g.Repair != nil {
+			g.RepairAfter, g.MaxUnhealthy = g.Repair.After.Duration, g.Repair.MaxUnhealthy
+		}
+		out = append(out, g)
 	}
-
+	if c := s.ControlPlanes; c.From != nil {
+		add(Group{Settings: c.Settings, From: *c.From}, planner.ControlPlane, "", c.Count)
+	}
 	for _, p := range s.Pools {
 		if p.From != nil && p.From.Class != "" {
-			out = append(out, Group{
-				Pool: p.Name, Role: v1alpha1.RoleWorker, Count: ptr.Deref(p.Replicas, 0), Settings: p.Settings, Repair: p.Repair,
-				From: topology.ClassSource{Class: p.From.Class, Parameters: p.From.Parameters},
-			})
+			from := topology.ClassSource{Class: p.From.Class, Parameters: p.From.Parameters}
+			add(Group{Settings: p.Settings, From: from, Repair: p.Repair}, planner.Worker, p.Name, ptr.Deref(p.Replicas, 0))
 		}
 	}
-
 	return out
 }
 
-// MachineName returns the name of the group's machine with the given number, such as cp-1 or workers-1.
-func (g Group) MachineName(n int) string {
-	return cmp.Or(g.Pool, controlPlanePrefix) + "-" + strconv.Itoa(n)
+// highestNumber has as many digits as the number of any machine from a class.
+const highestNumber = 999
+
+// CheckGroups returns the problems of the names and the repair settings of the groups of a topology.
+func CheckGroups(topologyName string, groups []Group) []error {
+	var all []error
+	for i, g := range groups {
+		if first := g.MachineName(1); i > 0 && first == groups[0].MachineName(1) {
+			all = append(all, fmt.Errorf("%s: its machines would have the same names as the control plane nodes, such as %s. Rename the pool", g, first))
+		}
+		if name := topologyName + "-" + g.MachineName(highestNumber); len(name) > maxMachineName {
+			all = append(all, fmt.Errorf("%s: machine names such as %s would exceed %d characters. Shorten the name of the topology or the pool",
+				g, name, maxMachineName))
+		}
+		if g.Repair != nil && g.RepairAfter <= 0 {
+			all = append(all, fmt.Errorf("%s: cannot use repair.after %q: it must be a positive duration, such as 10m or 1h30m", g, g.RepairAfter))
+		}
+	}
+	return all
 }
 
-// String returns the name of the group for messages.
-func (g Group) String() string {
-	if g.Pool == "" {
-		return "controlPlanes"
+// Resolve returns the class of a group in a topology, after it has checked that it can render a VM. class is nil if it does not exist.
+func (g Group) Resolve(class *v1alpha1.TalosMachineClass, namespace, topologyName string) (*machineclass.Use, *machineclass.Problem) {
+	use, problem := machineclass.Resolve(class, g.From, namespace, topologyName)
+	if problem != nil {
+		return nil, problem
 	}
+	if _, err := g.RenderVM(use, g.MachineName(1)); err != nil {
+		return nil, machineclass.Invalid(err)
+	}
+	return use, nil
+}
 
-	return "pool " + g.Pool
+// RenderVM returns the VM of a machine of the group.
+func (g Group) RenderVM(use *machineclass.Use, machine string) (map[string]any, error) {
+	return use.RenderVM(machineclass.Machine{Name: machine, Role: v1alpha1.MachineRole(g.Role), Pool: g.Pool})
 }
 
 // FromClass returns the machine for a VM. install and destroysDisk come from its class, and the settings of the group take precedence.
@@ -70,10 +92,10 @@ func FromClass(g Group, m topology.Machine, install v1alpha1.MachineInstall, des
 		settings.Unreachable = cmp.Or(settings.Unreachable, &v1alpha1.MachineUnreachable{Policy: v1alpha1.UnreachableRemoveMember})
 	}
 
-	p := parameters(settings, m, g.Role)
+	p := parameters(settings, m, v1alpha1.MachineRole(g.Role))
 	p.Reset.Disposable = p.Reset.Disposable || destroysDisk
 
-	return Machine{Name: m.Name, Role: g.Role, Pool: g.Pool, Parameters: p}
+	return Machine{Name: m.Name, Role: p.Role, Pool: g.Pool, Parameters: p}
 }
 
 // A Candidate holds the facts that decide which machine from a class is removed first.

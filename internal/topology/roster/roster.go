@@ -1,5 +1,5 @@
-// Package roster expands a topology spec into one cluster and its machines, including their inherited settings. The composition function
-// renders objects from the result, and the webhook validates the same result. It must never depend on observed state.
+// Package roster expands a topology spec into one cluster and its machines, including their inherited settings. It also converts between
+// API objects and the planner. The composition function, the webhook and ichorctl share it. It must never decide which machines run.
 package roster
 
 import (
@@ -28,6 +28,9 @@ type Machine struct {
 // maxName is the maximum length of a TalosCluster name, from which the names of Secrets and Leases are derived.
 const maxName = 50
 
+// maxMachineName is the maximum length of a TalosMachine name, which is also the default hostname.
+const maxMachineName = 63
+
 var label = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
 
 // CheckName returns an error unless the name is valid for a topology or claim.
@@ -38,6 +41,24 @@ func CheckName(name string) error {
 	}
 	return nil
 }
+
+// IsLabel reports whether a name is valid for a pool or a machine.
+func IsLabel(name string) bool { return label.MatchString(name) }
+
+// CheckMachineName returns an error unless a machine can have a name in a topology.
+func CheckMachineName(topologyName, name string) error {
+	if !IsLabel(name) {
+		return fmt.Errorf("the machine name %q must consist of lower-case letters, digits and hyphens", name)
+	}
+	if len(topologyName)+1+len(name) > maxMachineName {
+		return fmt.Errorf("the combined name of the topology and machine %q is too long: %s-%s must be at most %d characters", name,
+			topologyName, name, maxMachineName)
+	}
+	return nil
+}
+
+// UsesInventory reports whether a pool takes its machines from an inventory.
+func UsesInventory(p topology.Pool) bool { return p.From != nil && p.From.Class == "" }
 
 // Cluster returns the parameters of the topology's TalosCluster.
 func Cluster(s topology.TalosTopologySpec) v1alpha1.TalosClusterParameters {

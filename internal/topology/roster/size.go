@@ -5,14 +5,16 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/planner"
 )
 
 const (
-	// MaxSize is the limit for Size. Crossplane accepts 4 MiB from a composition function; the rest is reserved for the connection
-	// Secret, the status, and machines that are kept until they are removed.
-	MaxSize = 3584 << 10
+	// MaxSize is the limit for Size.
+	MaxSize = planner.MaxSize
 	// MaxMeasured is the size at which Size stops counting.
 	MaxMeasured = 4 * MaxSize
+	// MaxVMs is more than any topology within MaxMeasured has. It stands for an unknown maxMachines.
+	MaxVMs = MaxMeasured / objectOverhead
 
 	// objectOverhead covers the type, metadata and references of one composed object, without its names.
 	objectOverhead = 440

@@ -1,60 +1,43 @@
-package topology
+package planner
 
 import (
 	"cmp"
 	"fmt"
 	"slices"
 	"time"
-
-	"k8s.io/utils/ptr"
-
-	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
-	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
 // repair requests the removal of one dead worker of a pool. The worker counts toward the size of the pool until its removal has started,
 // so a repair that is refused or withdrawn creates no VM.
-func (f *Facts) repair(g *Group) {
-	if g.Repair == nil {
+func (p *planning) repair(g *Group) {
+	all := p.wanted(g)
+	dead := slices.DeleteFunc(slices.Clone(all), func(m *Instance) bool { return !p.isDead(m, g.RepairAfter) })
+	if g.RepairAfter == 0 || len(dead) == 0 {
 		return
 	}
-
-	members := f.wanted(g)
-
-	dead := slices.DeleteFunc(slices.Clone(members), func(m *Member) bool { return !f.isDead(m, g.Repair.After.Duration) })
-	if len(dead) == 0 {
-		return
-	}
-
-	first := slices.MinFunc(dead, func(a, b *Member) int {
-		return cmp.Or(trueFirst(!a.isProtected(), !b.isProtected()), trueFirst(a.isAllowed(), b.isAllowed()),
+	first := slices.MinFunc(dead, func(a, b *Instance) int {
+		return cmp.Or(TrueFirst(!a.isProtected(), !b.isProtected()), TrueFirst(a.isAllowed(), b.isAllowed()),
 			a.Machine.NodeNotReadySince.Compare(b.Machine.NodeNotReadySince))
 	})
-	if wait := f.repairWait(g, members, first); wait != "" {
-		f.reportf(g, topology.ReasonRepairStopped, "%s is dead but is not replaced, because %s", first.Name, wait)
-
-		return
-	}
-
-	if f.Repairing == "" {
-		f.Repairing = first.Name
-		f.requestRemoval(first)
+	if wait := p.repairWait(g, all, first); wait != "" {
+		p.reportf(g, ReasonRepairStopped, "%s is dead but is not replaced, because %s", first.Name, wait)
+	} else if !p.isRepairing {
+		p.isRepairing = true
+		p.request(first.Name)
 	}
 }
 
 // isDead reports whether the Node of a worker has been NotReady for the given time. An unreachable Talos API alone does not count,
 // because the pods of that machine may still run. Neither does a worker that was never ready: its replacement would fail as well.
-func (f *Facts) isDead(m *Member, after time.Duration) bool {
-	return m.Machine != nil && m.wasReady() && !m.isReady() && m.Machine.isNodeDown() && f.Now.Sub(m.Machine.NodeNotReadySince) >= after
+func (p *planning) isDead(m *Instance, after time.Duration) bool {
+	return m.Machine != nil && m.wasReady() && !m.isReady() && m.Machine.isNodeDown() && p.Now.Sub(m.Machine.NodeNotReadySince) >= after
 }
 
 // repairWait returns the reason why a dead worker is not replaced, and the next step, or an empty string.
-func (f *Facts) repairWait(g *Group, members []*Member, dead *Member) string {
+func (p *planning) repairWait(g *Group, all []*Instance, dead *Instance) string {
 	var joining []string
-
-	unhealthy, limit := 0, ptr.Deref(g.Repair.MaxUnhealthy, max(g.Count/3, 1))
-
-	for _, m := range members {
+	unhealthy, limit := 0, *cmp.Or(g.MaxUnhealthy, new(max(g.Count/3, 1)))
+	for _, m := range all {
 		switch {
 		case m.Machine == nil || !m.wasReady():
 			joining = append(joining, m.Name)
@@ -62,23 +45,20 @@ func (f *Facts) repairWait(g *Group, members []*Member, dead *Member) string {
 			unhealthy++
 		}
 	}
-
 	replace := fmt.Sprintf(". To replace it anyway, add %s to spec.removals", dead.Name)
-
 	switch {
 	case dead.Machine.Orphaned:
 		return "its TalosMachine may not be deleted. Add Delete to its spec.managementPolicies"
 	case dead.Machine.Held:
 		return "its TalosMachine is held or paused. Remove that annotation to allow the repair"
-	case f.Spec.Rollout.Paused != "" || f.Cluster.Paused:
+	case p.Paused != "" || p.Cluster.Paused:
 		return "the cluster is paused. Resume the cluster to allow the repair"
 	case unhealthy > limit:
 		return fmt.Sprintf("%d workers are unhealthy, and repair.maxUnhealthy is %d", unhealthy, limit) + replace
-	case slices.ContainsFunc(f.Machines, func(m Machine) bool { return m.Role == v1alpha1.RoleControlPlane && m.isNodeDown() }):
+	case slices.ContainsFunc(p.Machines, func(m Machine) bool { return m.Role == ControlPlane && m.isNodeDown() }):
 		return "the Node of a control plane machine is also NotReady" + replace
 	case len(joining) > 0:
-		return "these new machines are not ready yet: " + joinTruncated(joining) + replace
+		return "these new machines are not ready yet: " + JoinTruncated(joining) + replace
 	}
-
 	return ""
 }

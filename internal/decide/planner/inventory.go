@@ -1,0 +1,38 @@
+package planner
+
+import (
+	"fmt"
+)
+
+// listOffers adds inventory machines to the list of a pool: those that the pool already uses, and those that it can use.
+//
+// An approval is copied from an approved entry only when the machine is allocated. After that, the approved identity is read from the
+// TalosMachine, so that editing the entry cannot transfer the approval to another machine.
+func (p *planning) listOffers(pool Pool) {
+	for _, o := range pool.Offers {
+		isUsed := len(p.machinesAt[o.At]) > 0 || p.listed.at[o.At] != "" // The inventory status may not reflect that yet.
+		switch m := p.machines[o.Name]; {
+		case p.listed.has[o.Name], p.vms[o.Name] != nil:
+		case m != nil && m.Pool == pool.Name && m.At == o.At:
+			o.Approved, o.Identity = m.Approved, m.Identity
+			p.listed.add(o.Entry)
+		case m == nil && o.IsFree && o.IsSelected && !isUsed && o.NameErr == nil:
+			p.listed.add(o.Entry)
+		}
+	}
+}
+
+// describeShortage describes a pool with fewer machines than replicas, and the next step.
+func describeShortage(pool Pool, has int) string {
+	if pool.Inventory == "" {
+		return fmt.Sprintf("%s (%d of %d)", pool.Name, has, pool.Replicas)
+	}
+	why := "has no other machine that is free, approved and selected"
+	for _, o := range pool.Offers {
+		if o.NameErr != nil && o.IsFree {
+			why = "has a free machine that cannot be used because " + o.NameErr.Error()
+		}
+	}
+	return fmt.Sprintf("%s (%d of %d: TalosInventory %q %s. Add machines to the inventory, approve them, or lower replicas)",
+		pool.Name, has, pool.Replicas, pool.Inventory, why)
+}

@@ -1,0 +1,67 @@
+package planner
+
+import (
+	"fmt"
+	"slices"
+)
+
+// applyReplicas reduces the machine list of each pool with replicas to the machines that should run. Running machines stay, new machines
+// are added in list order, and surplus machines are removed, most recently added first. Unused machines remain in maintenance mode and
+// receive no calls.
+func (p *planning) applyReplicas() {
+	for _, pool := range p.Pools {
+		p.listOffers(pool)
+		taken, surplus := p.selectMachines(pool)
+		p.request(surplus...)
+		switch {
+		case pool.IsUnavailable:
+			p.out.MissingInventory = append(p.out.MissingInventory, fmt.Sprintf("%s (TalosInventory %q)", pool.Name, pool.Inventory))
+		case len(taken) < pool.Replicas && !pool.HasClass:
+			p.out.Short = append(p.out.Short, describeShortage(pool, len(taken)))
+		}
+		p.listed = newEntries(slices.DeleteFunc(p.listed.all, func(l Entry) bool {
+			return l.Pool == pool.Name && !slices.Contains(taken, l.Name) && !p.isRequested[l.Name]
+		}))
+	}
+}
+
+// selectMachines returns the machines of a pool up to its replicas, and the running machines that exceed them. A machine in
+// spec.removals is in neither list, so another machine replaces it.
+func (p *planning) selectMachines(pool Pool) (taken, surplus []string) {
+	var running []*Machine
+	var free []string
+	for _, l := range p.candidates(pool) {
+		switch m := p.machines[l.Name]; {
+		case p.isRequested[l.Name], m != nil && m.Deleting:
+		case m != nil && m.Allowed && !m.Referenced:
+			surplus = append(surplus, l.Name) // The machine was just dropped.
+		case m != nil:
+			running = append(running, m)
+		case l.Approved:
+			free = append(free, l.Name)
+		}
+	}
+	slices.SortStableFunc(running, func(a, b *Machine) int { return a.Created.Compare(b.Created) })
+	n := max(pool.Replicas, 0)
+	if pool.IsUnavailable {
+		n = max(n, len(running)) // Never scale down while the inventory is unavailable.
+	}
+	for _, m := range running[:min(n, len(running))] {
+		taken = append(taken, m.Name)
+	}
+	for _, m := range slices.Backward(running[len(taken):]) {
+		surplus = append(surplus, m.Name)
+	}
+	return append(taken, free[:min(n-len(taken), len(free))]...), surplus
+}
+
+// candidates returns the listed machines of a pool. It includes machines from an inventory even if their entry was deleted.
+func (p *planning) candidates(pool Pool) []Entry {
+	all := slices.DeleteFunc(slices.Clone(p.listed.all), func(l Entry) bool { return l.Pool != pool.Name })
+	for _, m := range p.Machines {
+		if pool.Inventory != "" && m.Pool == pool.Name && !p.listed.has[m.Name] {
+			all = append(all, m.Entry)
+		}
+	}
+	return all
+}

@@ -1,0 +1,76 @@
+package planner
+
+// A Result is the desired state of a topology.
+type Result struct {
+	// SpecErr is set while the spec is invalid. All machines and VMs then stay unchanged, and only deletions in progress continue.
+	SpecErr error
+	// IsNew is true if the topology has not composed anything. AwaitsTeardown is true if it must not yet do so.
+	IsNew, AwaitsTeardown bool
+	// Machines are the desired TalosMachines, and Instances are the existing and the new machines from a class. Both are sorted by name.
+	Machines  []Desired
+	Instances []*Instance
+	// Requested names the machines to remove, in order. Kept names the desired machines that are neither listed nor requested.
+	Requested, Kept []string
+	Removal         Removal
+	// ControlPlanes counts the approved control planes that are not being removed.
+	ControlPlanes int
+	// Short describes the pools with fewer machines than replicas, and MissingInventory those whose inventory is unavailable.
+	Short, MissingInventory []string
+	// Problems are the reasons why VMs are not added or repaired. Replacing describes what the replacement of outdated VMs waits for.
+	Problems  []Problem
+	Replacing string
+}
+
+// Desired is a desired TalosMachine.
+type Desired struct {
+	Entry
+
+	// Observed is the existing TalosMachine, or nil.
+	Observed *Machine
+	// Allow is true if the machine should have the allow-delete annotation.
+	Allow bool
+}
+
+// A Problem is a reason why a group does not get its VMs.
+type Problem struct{ Group, Reason, Message string }
+
+// A Step is the action for a removal in one reconcile.
+type Step int
+
+// Steps of a removal.
+const (
+	// Nothing means that no removal is requested, or that the removal is waiting.
+	Nothing Step = 1 + iota
+	// Allow sets the allow-delete annotation on the machine.
+	Allow
+	// Drop removes the machine from the desired state, so that Crossplane deletes it.
+	Drop
+	// Watch waits until a dropped machine is deleted.
+	Watch
+)
+
+// Removal is the progress of the requested removals. At most one machine is removed at a time.
+type Removal struct {
+	// Machine names the machine that is being removed, or is empty.
+	Machine string
+	Step    Step
+	// Reason and Message describe the current action or wait.
+	Reason, Message string
+}
+
+// Reasons of a Removal and a Problem. The topology API documents them under the same names.
+const (
+	ReasonAllowing          = "Allowing"
+	ReasonAwaitingAdditions = "AwaitingAdditions"
+	ReasonAwaitingCluster   = "AwaitingCluster"
+	ReasonAwaitingRemoval   = "AwaitingRemoval"
+	ReasonAwaitingVerdict   = "AwaitingVerdict"
+	ReasonBelowCount        = "BelowCount"
+	ReasonInvalid           = "Invalid"
+	ReasonLimitReached      = "LimitReached"
+	ReasonNothingToRemove   = "NothingToRemove"
+	ReasonRefused           = "Refused"
+	ReasonRemoving          = "Removing"
+	ReasonRepairStopped     = "RepairStopped"
+	ReasonTemplateInvalid   = "TemplateInvalid"
+)

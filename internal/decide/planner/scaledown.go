@@ -1,0 +1,77 @@
+package planner
+
+import (
+	"fmt"
+	"slices"
+)
+
+// markUnwanted marks a machine that is removed regardless of the size of its group.
+func (p *planning) markUnwanted(m *Instance) {
+	switch seen := m.Machine; {
+	case slices.Contains(p.Removals, m.Name):
+		m.Unwanted = true
+	case seen != nil && (seen.Deleting || (seen.Allowed && !seen.Referenced)):
+		p.remove(m)
+	case m.Unwanted, m.MayBeUntracked():
+	case m.Outdated && !m.HasJoined():
+		p.remove(m) // This also replaces the VMs of a broken template after it is corrected.
+	case seen == nil && (m.Group == nil || p.exceedsLimit(m)):
+		m.Unwanted = true
+	}
+}
+
+// exceedsLimit reports whether older VMs already use the limit of the class. Two topologies can create VMs at the same moment without
+// seeing each other's. The excess is deleted before it receives a configuration.
+func (p *planning) exceedsLimit(m *Instance) bool {
+	return m.IsUsable() && m.VM.Class == m.Group.Class && slices.Index(p.ClassVMs[m.VM.Class], p.ObjectName(m.Name)) >= m.Group.Limit
+}
+
+// remove requests the removal of a machine. A VM without a TalosMachine is deleted directly.
+func (p *planning) remove(m *Instance) {
+	if m.Unwanted = true; m.Machine != nil {
+		p.request(m.Name)
+	}
+}
+
+// scaleDown removes the machines that exceed the size of a group. An outdated machine waits until its replacement is ready, unless it
+// is a failed voter.
+func (p *planning) scaleDown(g *Group) {
+	all, n := p.wanted(g), p.desiredVMs(g)
+	if len(all) <= n {
+		return
+	}
+	slices.SortFunc(all, compareRemoval)
+	surplus, waiting := all[:len(all)-n], unreadyCurrent(all[len(all)-n:])
+	ready := len(slices.DeleteFunc(slices.Clone(all), func(m *Instance) bool { return !m.isReady() }))
+	for _, m := range surplus {
+		remaining := ready
+		if m.isReady() {
+			remaining--
+		}
+		switch {
+		case m.MayBeUntracked():
+		case m.Outdated && len(waiting) > 0 && remaining < n && (m.Machine == nil || !p.isKnownToHaveFailed(m.Machine)):
+			p.out.Replacing = fmt.Sprintf("%s is removed when these machines are ready: %s", m.Name, JoinTruncated(waiting))
+		default:
+			p.remove(m)
+			ready = remaining
+		}
+	}
+}
+
+// isKnownToHaveFailed is like isFailedVoter, for a machine that no user has named. The provider may only have lost its connection to an
+// unreachable machine, so its Node must be down too.
+func (p *planning) isKnownToHaveFailed(m *Machine) bool {
+	return p.isFailedVoter(m) && (m.Reachable.True() || m.isNodeDown())
+}
+
+// unreadyCurrent returns the names of the machines that have the current template but are not ready.
+func unreadyCurrent(all []*Instance) []string {
+	var names []string
+	for _, m := range all {
+		if !m.Outdated && !m.isReady() {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
