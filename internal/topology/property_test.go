@@ -19,6 +19,9 @@ import (
 // TestNoMachineIsDroppedWithoutRequest lets people, the provider and accidents do anything in any order. Whatever happens, no machine leaves
 // the desired state unless its removal was asked for by name and its permission was seen, and one at a time.
 func TestNoMachineIsDroppedWithoutRequest(t *testing.T) {
+	if testing.Short() {
+		t.Skip("is random, so it must not count toward the coverage of the planner")
+	}
 	moved := map[string]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		c := newCore(t)

@@ -72,6 +72,7 @@ func TestPlan(t *testing.T) {
 	}{
 		"Settled":          {func(*Observed) {}, ""},
 		"NameOfVM":         {func(o *Observed) { o.Listed = []Entry{{Name: "w-1"}} }, "a VM from a class has that name"},
+		"Invalid":          {func(o *Observed) { o.SpecErr, o.Removals = errors.New("typo"), []string{"w-1"} }, "until the topology is validtypo"},
 		"ListedCounts":     {func(o *Observed) { o.Listed, o.Groups[1].Count = []Entry{big}, 3 }, ""},
 		"KeptCounts":       {func(o *Observed) { o.Machines, o.Groups[1].Count = append(o.Machines, Machine{Entry: big}), 3 }, ""},
 		"BrokenTemplate":   {measured(0, errors.New("typo")), "TemplateInvalid: only 2 of 4 machines can be created: typo"},

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/maesh/provider-ichor/apis/reasons"
 )
 
 // request adds machines to the requested removals.
@@ -26,14 +28,14 @@ func (p *planning) isLeaving(m *Machine) bool {
 //  1. It waits at the gate.
 //  2. The machine gets the allow-delete annotation. If the gate closes afterward, the annotation is removed.
 //  3. When the annotation is observed and the gate is still open, the machine is dropped from the desired state.
-//  4. Crossplane deletes the TalosMachine, and the provider removes the machine. No other removal starts until it is gone.
+//  4. Crossplane deletes the TalosMachine, and the provider removes the machine. No other removal starts until it is gone, unless the
+//     provider waits for that other removal.
 func (p *planning) decideRemoval() Removal {
-	var going, gone, queue []string
-	var candidates []*Machine
-	first := ""
-	for i, m := range p.Machines {
-		if p.isLeaving(&p.Machines[i]) {
-			first, going = cmp.Or(first, m.Name), append(going, describeRemoval(m))
+	var gone []string
+	var leaving, candidates []*Machine
+	for i := range p.Machines {
+		if m := &p.Machines[i]; p.isLeaving(m) {
+			leaving = append(leaving, m)
 		}
 	}
 	for _, name := range p.out.Requested {
@@ -41,16 +43,12 @@ func (p *planning) decideRemoval() Removal {
 		case m == nil:
 			gone = append(gone, name)
 		case !p.isLeaving(m):
-			candidates, queue = append(candidates, m), append(queue, name)
+			candidates = append(candidates, m)
 		}
 	}
 	switch {
-	case len(going) > 0:
-		message := "Removal in progress: " + strings.Join(going, "; ")
-		if len(queue) > 0 {
-			message += ". One machine is removed at a time. Waiting: " + strings.Join(queue, ", ")
-		}
-		return Removal{Step: Watch, Machine: first, Reason: ReasonRemoving, Message: message}
+	case len(leaving) > 0:
+		return p.watchRemovals(leaving, candidates)
 	case len(candidates) > 0:
 		return p.selectRemoval(candidates)
 	case len(gone) > 0:
@@ -58,6 +56,44 @@ func (p *planning) decideRemoval() Removal {
 			strings.Join(gone, ", ") + ". Remove them from spec.removals"}
 	}
 	return Removal{Step: Nothing, Reason: ReasonNothingToRemove, Message: "No removal is requested"}
+}
+
+// watchRemovals waits for the machines that are being removed. Only a candidate that all of them wait for can advance.
+func (p *planning) watchRemovals(leaving, candidates []*Machine) Removal {
+	var going, queue []string
+	var awaited []*Machine
+	for _, m := range leaving {
+		if going = append(going, m.Name); m.Removal.Message != "" {
+			going[len(going)-1] += m.Removal.Suffix()
+		}
+	}
+	for _, m := range candidates {
+		if slices.ContainsFunc(leaving, func(l *Machine) bool { return !p.waitsFor(l, m) }) {
+			queue = append(queue, m.Name)
+		} else {
+			awaited = append(awaited, m)
+		}
+	}
+	r := Removal{Step: Watch, Machine: leaving[0].Name, Reason: ReasonRemoving, Message: "Removal in progress: " + strings.Join(going, "; ")}
+	if len(queue) > 0 {
+		r.Message += ". One machine is removed at a time. Waiting: " + strings.Join(queue, ", ")
+	}
+	if len(awaited) > 0 {
+		next := p.selectRemoval(awaited)
+		if next.Step != Nothing {
+			return next
+		}
+		r.Message += ". " + next.Message
+	}
+	return r
+}
+
+// waitsFor reports whether the provider refuses the removal of a leaving machine until control plane m is removed. That happens if a
+// voter fails, or the number of control planes becomes even, after the leaving machine was dropped.
+func (p *planning) waitsFor(leaving, m *Machine) bool {
+	isAboutEtcd := slices.Contains([]string{reasons.OtherMemberUnhealthy, reasons.QuorumWouldBreak, reasons.LearnerPresent}, leaving.Removal.Reason)
+	return leaving.Removal.False() && m.Role == ControlPlane &&
+		(leaving.Removal.Reason == reasons.ClusterTransitioning || (isAboutEtcd && (p.isFailedVoter(m) || m.Voteless)))
 }
 
 // selectRemoval selects one candidate. A machine that already has the allow-delete annotation is first, and the others follow in request
@@ -86,12 +122,4 @@ func (p *planning) advanceRemoval(m *Machine) Removal {
 		return Removal{Step: Drop, Machine: m.Name, Reason: ReasonRemoving, Message: "Removing " + m.Name}
 	}
 	return Removal{Step: Allow, Machine: m.Name, Reason: ReasonAllowing, Message: "Allowing the deletion of TalosMachine " + m.Name}
-}
-
-// describeRemoval returns the name of a machine with the reason and message of its Removal condition.
-func describeRemoval(m Machine) string {
-	if m.Removal.Message == "" {
-		return m.Name
-	}
-	return m.Name + m.Removal.Suffix()
 }

@@ -49,7 +49,7 @@ const (
 	Watch
 )
 
-// Removal is the progress of the requested removals. At most one machine is removed at a time.
+// Removal is the progress of the requested removals. At most one machine advances at a time.
 type Removal struct {
 	// Machine names the machine that is being removed, or is empty.
 	Machine string

@@ -341,3 +341,41 @@ var replacementStories = []story{
 		ways: []follow{{words: "add it to spec.removals", do: func(w *world, _ string) { w.removals("cp-4") }}},
 	},
 }
+
+// TestRemovalThatWaitsForAnother covers a dropped machine that the provider removes only after a control plane.
+func TestRemovalThatWaitsForAnother(t *testing.T) {
+	addFourth := func(w *world) {
+		w.topology.Spec.ControlPlanes.Machines = append(w.topology.Spec.ControlPlanes.Machines, w.listed("cp-4"))
+	}
+	for name, tc := range map[string]struct {
+		first, second  string
+		before, during func(*world)
+	}{
+		"VoterFails": {"cp-1", "cp-2", addFourth, func(w *world) {
+			w.losePower(w.box("cp-2"))
+			w.await("the cluster reports the failure", healthyVoters(3))
+			w.replaceListed("cp-2")
+		}},
+		"CountBecomesEven": {"w-1", "cp-1", func(*world) {}, func(w *world) {
+			addFourth(w)
+			w.await("cp-4 has joined", healthyVoters(4))
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w, first := newWorld(t), cluster+"-"+tc.first
+			composing(3, unchanged, three...)(w)
+			w.annotate(first, holding, "later")
+			tc.before(w)
+			w.removals(tc.first)
+			w.await(first+" is dropped", func(w *world) bool { return w.machine(first).GetDeletionTimestamp() != nil })
+			tc.during(w)
+			w.removals(tc.first, tc.second)
+			w.editMachine(first, func(m *v1alpha1.TalosMachine) { delete(m.Annotations, holding) })
+			w.await("both machines are removed", func(w *world) bool {
+				w.acceptUnwipedDisks()
+				return gone(first)(w) && gone(cluster+"-"+tc.second)(w) && healthyVoters(3)(w)
+			})
+		})
+	}
+}
