@@ -38,13 +38,19 @@ func (c *Call) readClassUsers(ctx context.Context, files *preview.Files, describ
 	return all, nil
 }
 
-// addClassObjects adds the stored topology of a cluster and its classes. It omits a class that the user may not read. stored may be nil.
+// addClassObjects adds the stored topology of a cluster, its classes and its missing inventories. It omits a class that the user may
+// not read. stored may be nil.
 func (c *Call) addClassObjects(
 	ctx context.Context, files *preview.Files, key client.ObjectKey, stored *view.Topology, d *preview.ClusterObjects,
 ) error {
 	if stored != nil {
 		d.Stored = &topology.TalosTopology{
 			TypeMeta: stored.TypeMeta, ObjectMeta: stored.ObjectMeta, Spec: stored.Spec, Status: stored.Status.TalosTopologyStatus,
+		}
+	}
+	for _, name := range files.InventoryNames(key) { // An inventory that cannot be read may exist.
+		if kerrors.IsNotFound(c.kube.Get(ctx, client.ObjectKey{Namespace: key.Namespace, Name: name}, &v1alpha1.TalosInventory{})) {
+			d.MissingInventories = append(d.MissingInventories, name)
 		}
 	}
 	d.Classes = preview.Classes{}

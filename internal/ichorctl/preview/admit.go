@@ -29,7 +29,7 @@ func (f *Files) admit(ctx context.Context, before, after ClusterObjects) error {
 		if previous == nil && before.Cluster != nil { // The management cluster provides only the composed objects.
 			previous = &topology.TalosTopology{Spec: topology.TalosTopologySpec{Versions: before.Cluster.DesiredVersions()}}
 		}
-		if err := cmp.Or(checkVMNames(t, before), v.Topology(ctx, before.Cluster, previous, t)); err != nil {
+		if err := cmp.Or(v.Topology(ctx, before.Cluster, previous, t), after.specErr); err != nil {
 			return f.errorIn(t.Kind, t, err)
 		}
 	} else if _, err := v.Cluster(ctx, before.Cluster, after.Cluster); err != nil {

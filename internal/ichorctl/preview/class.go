@@ -80,7 +80,7 @@ func (d *ClusterObjects) resolveClass(t *topology.TalosTopology, g roster.Group)
 			"them, also specify the file that contains the class.", g.From.Class))
 		return nil
 	}
-	use, problem := machineclass.Resolve(class, g.From, t.GetNamespace(), t.GetName())
+	use, problem := g.Resolve(class, t.GetNamespace(), t.GetName())
 	if problem != nil {
 		d.addProblem(g, problem.Reason, problem.Message)
 	}
@@ -173,7 +173,7 @@ func (d *ClusterObjects) applyClassChange(before ClusterObjects) {
 		d.Cluster = clusterFor(t)
 	}
 	d.Cluster.Spec.ForProvider.Endpoint = cmp.Or(t.Spec.Endpoint, d.Cluster.Spec.ForProvider.Endpoint)
-	d.composeVMs(t, before)
+	d.compose(t, before)
 }
 
 // changedEndpointResources returns the endpoint resources that a changed class would create or update for a topology without an endpoint.

@@ -136,6 +136,9 @@ func (f *Files) addObject(ctx context.Context, file string, u *unstructured.Unst
 	if err == nil && u.GetKind() == v1alpha1.TalosMachineClassKind {
 		return f.addClass(file, u)
 	}
+	if u.GetKind() == v1alpha1.TalosInventoryKind {
+		f.sources[inventoryID(cmp.Or(u.GetNamespace(), f.Namespace), u.GetName())] = file
+	}
 	if err != nil || !isDescribedKind(u.GetKind()) {
 		return err
 	}

@@ -1,11 +1,7 @@
 package preview
 
 import (
-	"cmp"
-	"fmt"
 	"maps"
-	"slices"
-	"strings"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
@@ -14,7 +10,6 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
 // ClusterObjects holds a TalosCluster and its TalosMachines by name.
@@ -25,6 +20,8 @@ type ClusterObjects struct {
 	ConfigMaps ConfigMaps
 	// Classes holds the TalosMachineClasses that the topology uses.
 	Classes Classes
+	// MissingInventories names the TalosInventories that are known not to exist.
+	MissingInventories []string
 	// Stored is the topology in the management cluster. It is nil unless the topology uses a class and was read.
 	Stored *topology.TalosTopology
 
@@ -38,6 +35,8 @@ type ClusterObjects struct {
 	vms map[string]vm
 	// hasSampleVersions is true if the versions come from a class that is not available.
 	hasSampleVersions bool
+	// specErr is the reason why the composition function would not apply the topology.
+	specErr error
 	// problems and notes are the findings about the classes.
 	problems []Problem
 	notes    []string
@@ -76,7 +75,8 @@ func (f *Files) overlay(before ClusterObjects, key types.NamespacedName) Cluster
 	isComplete := before.isFromFiles && (after.topology != nil || hasCluster == hasMachines)
 	if after.Classes = f.classesAfter(before, isComplete); after.topology != nil {
 		after.topology = after.withClassDefaults(after.topology, before)
-		after.compose(before)
+		after.Cluster = clusterFor(after.topology)
+		after.compose(after.topology, before)
 	}
 	after.keepMachines(before, isComplete)
 	after.keepObserved(before, isComplete)
@@ -125,110 +125,4 @@ func (d *ClusterObjects) allowsTeardown() bool {
 		return allowsDelete(d.topology)
 	}
 	return d.Cluster != nil && allowsDelete(d.Cluster) && d.Cluster.MayDelete()
-}
-
-// compose expands the topology into a cluster and its machines, with the rules of the composition function.
-func (d *ClusterObjects) compose(before ClusterObjects) {
-	t := d.topology
-	d.Cluster = clusterFor(t)
-	for _, name := range t.Spec.Removals {
-		d.wiped[d.objectName(name)] = true
-	}
-	byPool := map[string][]roster.Machine{}
-	for _, m := range roster.List(t.Spec) {
-		byPool[m.Pool] = append(byPool[m.Pool], m)
-	}
-	for _, p := range t.Spec.Pools {
-		if p.Replicas != nil {
-			byPool[p.Name] = d.applyReplicas(p, slices.Concat(byPool[p.Name], d.inventoryMachines(p, before)), before)
-		}
-	}
-	for _, machines := range byPool {
-		for _, listed := range machines {
-			name := d.objectName(listed.Name)
-			if d.wiped[name] {
-				continue
-			}
-			m := machineFor(t, strings.Replace(name, placeholderMark, "-", 1), listed)
-			if was := before.Machines[name]; was != nil && was.Spec.ForProvider.Approved {
-				m.Spec.ForProvider.Approved = true // An approval is irreversible.
-			}
-			d.Machines[name] = m
-		}
-	}
-	d.composeVMs(t, before)
-}
-
-func clusterFor(t *topology.TalosTopology) *v1alpha1.TalosCluster {
-	c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: t.GetNamespace(), Name: t.GetName()}}
-	c.Spec.ForProvider = roster.Cluster(t.Spec)
-	return c
-}
-
-func machineFor(t *topology.TalosTopology, name string, listed roster.Machine) *v1alpha1.TalosMachine {
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{
-		Namespace: t.GetNamespace(), Name: name, Labels: map[string]string{topology.LabelTopology: t.GetName(), topology.LabelPool: listed.Pool},
-	}}
-	m.Spec.ForProvider = listed.Parameters
-	m.Spec.ForProvider.ClusterRef = &v1alpha1.ClusterReference{Name: t.GetName()}
-	return m
-}
-
-func (d *ClusterObjects) objectName(machine string) string {
-	return d.topology.GetName() + "-" + machine
-}
-
-// placeholderMark separates the pool from the number in the name of a machine that an inventory has yet to provide.
-const placeholderMark = "-#"
-
-// inventoryMachines returns the machines that a pool has taken from its inventory, followed by enough placeholders for its replicas.
-func (d *ClusterObjects) inventoryMachines(p topology.Pool, before ClusterObjects) []roster.Machine {
-	if p.From == nil || p.From.Inventory == "" {
-		return nil
-	}
-	var all []roster.Machine
-	names := slices.SortedFunc(maps.Keys(before.Machines), func(a, b string) int { return cmp.Or(len(a)-len(b), cmp.Compare(a, b)) })
-	for _, name := range names {
-		m := before.Machines[name]
-		entry, ok := strings.CutPrefix(name, d.objectName(p.Name)+"-")
-		if was := m.Spec.ForProvider; ok && m.GetLabels()[topology.LabelPool] == p.Name && !hasVM(m) {
-			all = append(all, roster.FromInventory(p, v1alpha1.InventoryMachine{
-				Name: entry, Address: was.Address, Approved: was.Approved, UUID: was.UUID, MaintenanceFingerprint: was.MaintenanceFingerprint,
-				MaintenanceAddress: was.MaintenanceAddress, HardwareAddress: was.HardwareAddress, Zone: was.Node.Labels[corev1.LabelTopologyZone],
-			}))
-		}
-	}
-	for i, taken := 1, len(all); i <= *p.Replicas; i++ {
-		all = append(
-			all,
-			roster.FromInventory(p, v1alpha1.InventoryMachine{ // The sample values define the built-in variables.
-				Name: fmt.Sprint("#", taken+i), Address: "192.0.2.1", HardwareAddress: "00:00:5e:00:53:01", Zone: "zone", Approved: true,
-			}),
-		)
-	}
-	return all
-}
-
-// applyReplicas returns the machines of a pool that would run. Running machines stay, new machines are added in list order, and the most
-// recently added machines are removed first.
-func (d *ClusterObjects) applyReplicas(p topology.Pool, listed []roster.Machine, before ClusterObjects) []roster.Machine {
-	var running, free []roster.Machine
-	for _, m := range listed {
-		switch name := d.objectName(m.Name); {
-		case d.wiped[name]:
-		case before.Machines[name] != nil:
-			running = append(running, m)
-		case m.Parameters.Approved:
-			free = append(free, m)
-		}
-	}
-	slices.SortStableFunc(running, func(a, b roster.Machine) int {
-		return before.Machines[d.objectName(a.Name)].CreationTimestamp.Compare(before.Machines[d.objectName(b.Name)].CreationTimestamp.Time)
-	})
-	n := max(*p.Replicas, 0)
-	for _, m := range running[min(n, len(running)):] {
-		d.wiped[d.objectName(m.Name)] = true
-	}
-	all := slices.Concat(running, free)
-	return all[:min(n, len(all))]
 }

@@ -187,7 +187,7 @@ func addChange(all []Change, machine string, c Change) []Change {
 
 // changesOf returns the change of the VM of a machine, and the change of the machine. Either effect may be empty.
 func changesOf(name string, before, after ClusterObjects) (ofVM, ofMachine Change, err error) {
-	ofVM = after.vmChange(name, before)
+	ofVM = Change{Effect: after.vms[name].effect, Diff: after.vms[name].cause}
 	switch was := before.Machines[name]; {
 	case ofVM.Effect == CreatesVM:
 		ofVM, err = changeOf(name, before, after)

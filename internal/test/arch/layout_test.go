@@ -461,10 +461,9 @@ var layout = map[string]layer{
 	},
 	"internal/ichorctl/preview": {
 		imports: []string{
-			"internal/decide/installer",
-			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/decide/volume", "internal/imagefactory",
-			"internal/machineclass", "internal/spec", "internal/talos/address", "internal/talos/machineconfig",
-			"internal/topology/roster", "internal/validation", "package",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/decide/installer", "internal/decide/planner",
+			"internal/decide/volume", "internal/imagefactory", "internal/machineclass", "internal/spec", "internal/talos/address",
+			"internal/talos/machineconfig", "internal/topology/roster", "internal/validation", "package",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},

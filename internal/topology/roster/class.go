@@ -3,10 +3,7 @@ package roster
 import (
 	"cmp"
 	"fmt"
-	"strings"
-	"time"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"k8s.io/utils/ptr"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
@@ -96,57 +93,4 @@ func FromClass(g Group, m topology.Machine, install v1alpha1.MachineInstall, des
 	p.Reset.Disposable = p.Reset.Disposable || destroysDisk
 
 	return Machine{Name: m.Name, Role: p.Role, Pool: g.Pool, Parameters: p}
-}
-
-// A Candidate holds the facts that decide which machine from a class is removed first.
-type Candidate struct {
-	Name    string
-	Created time.Time
-	// Outdated is true if the class now renders a different VM, and HasMachine is true if the TalosMachine exists.
-	Outdated, HasMachine bool
-	// Allowed is true if the machine has the allow-delete annotation. Protected is true if it is held or paused, or may not be deleted.
-	Allowed, Protected bool
-	Joined, Ready      bool
-}
-
-// CompareRemoval sorts outdated machines first, oldest first. The others follow, newest first. Within both, machines that have the
-// allow-delete annotation, have not joined or are not ready come first, and protected machines last. The annotation keeps the choice
-// stable once a removal is starting.
-func CompareRemoval(a, b Candidate) int {
-	stays := func(c Candidate) []bool {
-		return []bool{!c.Outdated, c.HasMachine, !c.Allowed, c.Protected, c.Joined, c.Ready}
-	}
-
-	for i, x := range stays(a) {
-		switch y := stays(b)[i]; {
-		case y && !x:
-			return -1
-		case x && !y:
-			return 1
-		}
-	}
-
-	age := cmp.Or(a.Created.Compare(b.Created), cmp.Compare(len(a.Name), len(b.Name)), cmp.Compare(a.Name, b.Name))
-	if a.Outdated {
-		return age
-	}
-
-	return -age
-}
-
-// IsHeld reports whether a TalosMachine has a hold or is paused.
-func IsHeld(m *v1alpha1.TalosMachine) bool {
-	for key := range m.GetAnnotations() {
-		if strings.HasPrefix(key, v1alpha1.AnnotationHoldPrefix) {
-			return true
-		}
-	}
-
-	return meta.IsPaused(m)
-}
-
-// IsOrphaned reports whether deleting a TalosMachine leaves its machine in the cluster. The API server defaults missing policies to all
-// actions.
-func IsOrphaned(m *v1alpha1.TalosMachine) bool {
-	return m.GetManagementPolicies() != nil && m.LeftAlone()
 }

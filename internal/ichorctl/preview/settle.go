@@ -1,0 +1,103 @@
+package preview
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/maesh/provider-ichor/internal/decide/planner"
+)
+
+// An outcome is the stable state that the planner reaches, and the way to it.
+type outcome struct {
+	// Result is the last plan.
+	planner.Result
+
+	// desired holds the last desired state of each machine, including the removed ones.
+	desired map[string]planner.Entry
+	// wiped holds the removed machines that were approved.
+	wiped map[string]bool
+	// created and deleted list VMs in the order of these events.
+	created, deleted []planner.VM
+}
+
+// sampleReport stands for the report of a VM that has not booted. It defines the built-in variables.
+var sampleReport = planner.Report{Address: "192.0.2.1", HardwareAddress: "00:00:5e:00:53:01"}
+
+// settle runs the planner until its result is stable, on the assumption that every step succeeds. A requested removal completes at once,
+// because the gate and the provider's guards can only delay it.
+func settle(o planner.Observed) outcome {
+	out := outcome{desired: map[string]planner.Entry{}, wiped: map[string]bool{}}
+	for {
+		out.Result = planner.Plan(o)
+		machines := out.applyMachines(o)
+		vms, usages := out.applyVMs(o, machines)
+		if out.SpecErr != nil || (slices.Equal(machines, o.Machines) && slices.Equal(vms, o.VMs) && maps.Equal(usages, o.Usages)) {
+			return out
+		}
+		o.Machines, o.VMs, o.Usages, o.ClassVMs = machines, vms, usages, classVMs(o.Spec, vms)
+	}
+}
+
+// applyMachines returns the TalosMachines after Crossplane and the provider have carried out the last plan.
+func (out *outcome) applyMachines(o planner.Observed) []planner.Machine {
+	var all []planner.Machine
+	for _, m := range o.Machines {
+		if !m.Deleting && slices.Contains(out.Requested, m.Name) {
+			out.wiped[m.Name] = m.Approved
+		}
+	}
+	for _, d := range out.Machines {
+		m := *cmp.Or(d.Observed, &planner.Machine{Created: o.Now, Referenced: true, HasVM: d.Source == planner.FromClass})
+		if out.desired[d.Name] = d.Entry; slices.Contains(out.Requested, d.Name) {
+			continue
+		}
+		if m.Entry, m.Deleting = d.Entry, false; m.Approved {
+			m.Ready, m.Joined, m.HasJoined = planner.Condition{Status: string(corev1.ConditionTrue)}, true, true
+		}
+		m.Source = planner.Kept
+		all = append(all, m)
+	}
+	return slices.CompactFunc(all, func(a, b planner.Machine) bool { return a.Name == b.Name }) // Admission refuses a repeated name.
+}
+
+// applyVMs is like applyMachines for the VMs and their Usages. It adds the names of deleted VMs to o.Taken, so that a name stands for
+// one VM.
+func (out *outcome) applyVMs(o planner.Observed, machines []planner.Machine) (all []planner.VM, usages map[string]bool) {
+	usages = map[string]bool{}
+	for _, m := range out.Instances {
+		var vm planner.VM
+		switch o.Taken[o.ObjectName(m.Name)] = true; {
+		case m.New:
+			vm = planner.VM{Name: m.Name, Class: m.Group.Class, Pool: m.Group.Pool, Role: m.Group.Role, Report: sampleReport, At: m.Name}
+			out.created = append(out.created, vm)
+		case m.KeepVM:
+			vm = *m.VM
+		case m.HasLiveVM():
+			out.deleted = append(out.deleted, *m.VM)
+			continue
+		default:
+			continue
+		}
+		_, hasMachine := slices.BinarySearchFunc(machines, m.Name, func(a planner.Machine, name string) int { return cmp.Compare(a.Name, name) })
+		if vm.History, vm.Referenced, vm.Controlled, vm.InUse, vm.IsMachineGone = m.Next, true, true, m.KeepUsage, !hasMachine; m.KeepUsage {
+			usages[m.Name] = true
+		}
+		if _, isRemoved := out.wiped[m.Name]; isRemoved {
+			vm.Phase = planner.Retiring // The planner records this while the removal is in progress.
+		}
+		all = append(all, vm)
+	}
+	return all, usages
+}
+
+// classVMs returns the VMs of each class. The VMs of other topologies are not known.
+func classVMs(s planner.Spec, vms []planner.VM) map[string][]string {
+	all := map[string][]string{}
+	for _, vm := range vms {
+		all[vm.Class] = append(all[vm.Class], s.ObjectName(vm.Name))
+	}
+	return all
+}
