@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -53,9 +53,6 @@ func (e *PullError) Unwrap() error { return e.Err }
 // installTalos installs a new Talos version alongside the running one. This takes minutes and is not disruptive, so the image pull and
 // then the installation run in the background, and later reconciles record their results. After the installation, any reboot boots the
 // new version.
-//
-// The installer never runs twice in one boot, because the second run would overwrite the running version and make a rollback impossible.
-// The installation is therefore recorded before it starts, and an installation that the installer rejected is not retried.
 func (a *Actor) installTalos(ctx context.Context, j Job, d step.Act, t Target, m Upgrader) error {
 	if err := a.checkPermitAndLock(ctx, j.Lock, d, t); err != nil {
 		return err
@@ -66,45 +63,65 @@ func (a *Actor) installTalos(ctx context.Context, j Job, d step.Act, t Target, m
 	}
 	record := j.Change.Record
 	record.At, record.NodeBefore = metav1.NewTime(a.clock.Now()), string(d.NodeBefore)
-	if before.Change == record.Change && before.Prepared && (before.BootID == "" || before.BootID == t.BootID) {
-		record.Prepared, record.BootID = true, before.BootID // The change was postponed and is now retried.
-		record.BootEntry, record.Why, record.Withdrawn = before.BootEntry, before.Why, before.Withdrawn
-		return a.recordChange(ctx, j.Object, record)
+	last, failure := a.background.Last(t.By.String())
+	i := upgrade.Installer{BootID: t.BootID, WithReboot: j.Change.Talos.WithReboot, HasFailed: failure != nil}
+	for action, call := range installCalls(record.Change, t.BootID) {
+		if call == last {
+			i.Ended = action
+		}
 	}
-	return a.advanceInstall(ctx, j, d, t, m, before, record)
+	if before.Change == record.Change {
+		i.Recorded = upgrade.Installation{BootID: before.BootID, Prepared: before.Prepared}
+	}
+	return a.advanceInstall(ctx, j, t, m, i, before, record)
 }
 
-// advanceInstall starts the next background call of an installation, or records the result of the last call.
+// installCalls identifies the background calls of an installation.
+func installCalls(change, boot string) map[upgrade.InstallerAction]Call {
+	return map[upgrade.InstallerAction]Call{
+		upgrade.Pull:    {Step: step.InstallTalos, With: "pull " + change},
+		upgrade.Install: {Step: step.InstallTalos, With: "install " + change + " in boot " + boot},
+	}
+}
+
+// advanceInstall executes the next action of an installation.
 func (a *Actor) advanceInstall(
-	ctx context.Context, j Job, d step.Act, t Target, m Upgrader, before, record v1alpha1.ChangeRecord,
+	ctx context.Context, j Job, t Target, m Upgrader, i upgrade.Installer, before, record v1alpha1.ChangeRecord,
 ) error {
-	same, key := before.Change == record.Change, t.By.String()
-	pull := Call{Step: d.Step, With: "pull " + record.Change}
-	install := Call{Step: d.Step, With: "install " + record.Change + " in boot " + t.BootID}
-	switch last, err := a.background.Last(key); {
-	case last == install:
-		return a.recordInstallResult(ctx, j, t, before, err)
-	case same && before.BootID != "" && before.BootID == t.BootID:
+	key, image, action := t.By.String(), j.Change.Talos.Image, i.Next()
+	_, failure := a.background.Last(key)
+	run := func(ctx context.Context) error { return m.PullImage(ctx, image, talos.SystemImages) }
+	switch action {
+	case upgrade.Resume:
+		record.Prepared, record.BootID = true, before.BootID
+		record.BootEntry, record.Why, record.Withdrawn = before.BootEntry, before.Why, before.Withdrawn
+		return a.recordChange(ctx, j.Object, record)
+	case upgrade.RecordResult:
+		return a.recordInstallResult(ctx, j, t, before, failure)
+	case upgrade.AwaitInstaller:
 		a.background.Forget(key)
 		return &talos.Error{
 			Op: "install a new Talos version", Address: j.Object.Spec.ForProvider.Address, Class: talos.Ambiguous,
 			Err: errors.New("another process has already started the installation"),
 		}
-	case last != pull:
-		return a.startInstallCall(ctx, j, t, m, pull)
-	case err != nil:
+	case upgrade.ReportFailedPull:
 		a.background.Forget(key)
-		return &PullError{Name: t.Name, Image: j.Change.Talos.Image, Err: err}
-	}
-	if j.Change.Talos.WithReboot {
+		return &PullError{Name: t.Name, Image: image, Err: failure}
+	case upgrade.RecordPulled:
 		record.Prepared = true
 		return a.recordResult(ctx, j, key, record)
+	case upgrade.Install:
+		record.BootID, record.Again = i.Started().BootID, i.Started().Again
+		if err := a.recordInstallation(ctx, j, m, record); err != nil {
+			return err
+		}
+		run = func(ctx context.Context) error { return m.InstallTalos(ctx, image) }
+	case upgrade.Pull:
 	}
-	record.BootID, record.Again = t.BootID, same && before.BootID != "" && !before.Prepared
-	if err := a.recordInstallation(ctx, j, m, record); err != nil {
-		return err
+	if err := verifyIdentity(ctx, t, m); err != nil {
+		return fmt.Errorf("cannot %s %q: %w", step.InstallTalos, t.Name, err)
 	}
-	return a.startInstallCall(ctx, j, t, m, install)
+	return a.inBackground(j.Lock, t, installCalls(record.Change, t.BootID)[action], run)
 }
 
 // recordInstallation records an installation before it starts, with the default boot entry that a failure may change.
@@ -123,20 +140,6 @@ func (a *Actor) recordResult(ctx context.Context, j Job, key string, record v1al
 	}
 	a.background.Forget(key)
 	return nil
-}
-
-// startInstallCall starts the image pull or the installation in the background.
-func (a *Actor) startInstallCall(ctx context.Context, j Job, t Target, m Upgrader, c Call) error {
-	if err := verifyIdentity(ctx, t, m); err != nil {
-		return fmt.Errorf("cannot %s %q: %w", c.Step, t.Name, err)
-	}
-	image := j.Change.Talos.Image
-	return a.inBackground(j.Lock, t, c, func(ctx context.Context) error {
-		if strings.HasPrefix(c.With, "pull ") {
-			return m.PullImage(ctx, image, talos.SystemImages)
-		}
-		return m.InstallTalos(ctx, image)
-	})
 }
 
 // recordInstallResult records the result of an installation. An installation with an unknown result may have succeeded, which the next

@@ -122,7 +122,8 @@ var layout = map[string]layer{
 	"internal/act": {
 		imports: []string{
 			"apis/reasons", "apis/v1alpha1", "internal/decide/facts", "internal/decide/guard", "internal/decide/step",
-			"internal/decide/volume", "internal/eviction", "internal/kube/optimistic", "internal/spec", "internal/talos",
+			"internal/decide/upgrade", "internal/decide/volume", "internal/eviction", "internal/kube/optimistic", "internal/spec",
+			"internal/talos",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},

@@ -261,25 +261,11 @@ func (w *rolling) boots(i, falls uint8) {
 // upgrade does the next write or call of those that give a machine another Talos, or reboot it.
 func (x *doing) upgrade() {
 	m, seen := &x.is.machines[x.i], x.pass.seen
-	is := note{fate: fate{change: seen.change}, install: installation{talos: true}}
 	switch {
-	case x.pass.next == installs && m.upgrade.call > calls:
-		x.installed()
-	case x.pass.next == installs && seen.note.change == seen.change && seen.note.install.boot == thisBoot && x.broken != installsBlindly:
-		m.upgrade.call = idle
-		x.did("sees that %s was sent an installer before, and waits for its end", tells)
-	case x.pass.next == installs && m.upgrade.call != pulled:
-		m.upgrade.call = pulled
-		x.did("has %s pull the image of an installer", tells)
-	case x.pass.next == installs && x.legacy:
-		is.install.prepared, m.upgrade.call = true, idle
-		x.writes("writes down that %s is ready for another Talos", tells, is)
 	case x.pass.next == installs:
-		is.install.boot = thisBoot
-		is.install.again = seen.note.change == seen.change && seen.note.install.boot != noBoot && !seen.note.install.prepared
-		x.writes("writes down that %s is sent an installer", sendsInstaller, is)
+		x.install()
 	case x.pass.next == notesBoot:
-		is = seen.note
+		is := seen.note
 		is.install.boot = thisBoot
 		x.writes("writes down in which boot %s is upgraded", sendsReboot, is)
 	case !x.answers(m):
@@ -293,6 +279,40 @@ func (x *doing) upgrade() {
 		x.call("sends an installer to %s", tells, x.judgeUpgrade())
 	default:
 		x.reboot()
+	}
+}
+
+// install executes the action that the product selects for the step InstallTalos.
+func (x *doing) install() {
+	m, seen := &x.is.machines[x.i], x.pass.seen
+	is, was := note{fate: fate{change: seen.change}, install: installation{talos: true}}, seen.note.install
+	i := upgrade.Installer{BootID: firstBoot, WithReboot: x.legacy}
+	if seen.note.change == seen.change && (x.broken != installsBlindly || was.boot != thisBoot) {
+		i.Recorded = upgrade.Installation{BootID: bootNames[was.boot], Prepared: was.prepared}
+	}
+	if m.upgrade.call == pulled {
+		i.Ended = upgrade.Pull
+	} else if m.upgrade.call > calls {
+		i.Ended = upgrade.Install
+	}
+	switch i.Next() {
+	case upgrade.RecordResult:
+		x.installed()
+	case upgrade.AwaitInstaller:
+		m.upgrade.call = idle
+		x.did("sees that %s was sent an installer before, and waits for its end", tells)
+	case upgrade.Pull, upgrade.ReportFailedPull:
+		m.upgrade.call = pulled
+		x.did("has %s pull the image of an installer", tells)
+	case upgrade.RecordPulled:
+		is.install.prepared, m.upgrade.call = true, idle
+		x.writes("writes down that %s is ready for another Talos", tells, is)
+	case upgrade.Resume:
+		is.install.prepared, is.install.boot = true, was.boot
+		x.writes("keeps the installation of %s", tells, is)
+	case upgrade.Install:
+		is.install.boot, is.install.again = thisBoot, i.Started().Again
+		x.writes("writes down that %s is sent an installer", sendsInstaller, is)
 	}
 }
 
