@@ -139,7 +139,7 @@ func (d bootstrapModel) facts(w *bootstrapState) facts.Cluster {
 			o.Live = facts.Of(
 				facts.Live{
 					Mode: facts.Configured, UUID: uuids[i], BootID: facts.Of(bootOf(i)), Stage: "booting", EtcdService: facts.Of(m.service()),
-					EtcdData: facts.Of(m.cluster != 0),
+					EtcdData: facts.Of(m.cluster != 0), TalosVersion: facts.Of(talosNames[0]),
 				},
 			)
 		default:
