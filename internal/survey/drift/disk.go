@@ -16,7 +16,7 @@ func (c *comparison) compareDisk(context.Context) error {
 	switch {
 	case !known:
 		config.Persistent = facts.Of(false)
-		config.AwaitsRevert = config.Last.IsOpen() && config.Change != "" && c.mayStillRevert()
+		*config = c.times.FindTry(*config, facts.Unknown[bool]("the configuration on disk is not exposed"))
 		return nil
 	case bytes.Equal(c.actual.Active, disk):
 		config.Persistent = config.Active
@@ -27,21 +27,12 @@ func (c *comparison) compareDisk(context.Context) error {
 		return fmt.Errorf("cannot compare the configuration on disk: %w", err)
 	}
 	config.Persistent = facts.Of(persistent.Equal)
-	if !c.record.Tried || !config.Last.IsOpen() {
-		return nil
-	}
 	running, err := machineconfig.Compare(c.actual.Active, disk)
 	if err != nil {
 		return fmt.Errorf("cannot compare the running configuration to the one on disk: %w", err)
 	}
-	if config.Tentative = !running.Equal; config.Tentative {
+	if *config = c.times.FindTry(*config, facts.Of(!running.Equal)); config.Tentative {
 		c.result.Previous = disk
 	}
 	return nil
-}
-
-// mayStillRevert reports whether the timeout of a recorded try may not have expired yet. The record is written before the call, so the
-// timer of Talos expires later than the record suggests.
-func (c *comparison) mayStillRevert() bool {
-	return c.record.Tried && c.Clock.Since(c.record.At.Time) < c.TryFor+c.TryFor/5
 }

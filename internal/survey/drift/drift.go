@@ -22,9 +22,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// recoveryTries is how long, in try timeouts, a Node may stay affected after the start of a change that was reverted.
-const recoveryTries = 3
-
 // A Detector compares machines with their specs. It is safe for concurrent use.
 type Detector struct {
 	Clock clock.PassiveClock
@@ -104,6 +101,7 @@ type comparison struct {
 
 	result Result
 	record v1alpha1.ChangeRecord
+	times  configure.Timing
 	actual talos.Config
 	talos  upgrade.Talos
 }
@@ -122,23 +120,25 @@ func (d *Detector) Forget(machine types.UID) { d.matched.Delete(machine) }
 // user has requested a retry.
 func (d *Detector) LastChange(mg *v1alpha1.TalosMachine, drain v1alpha1.MachineDrain) (configure.Config, error) {
 	r, err := mg.ChangeRecord()
-	return d.lastChange(mg, r, drain), err
+	return d.timing(mg, r, drain).Apply(configure.Config{Last: lastChange(mg, r)}), err
 }
 
-func (d *Detector) lastChange(mg *v1alpha1.TalosMachine, r v1alpha1.ChangeRecord, drain v1alpha1.MachineDrain) configure.Config {
-	since := d.Clock.Since(r.At.Time)
-	before, recovering := facts.Readiness(r.NodeBefore), r.Outcome != v1alpha1.ChangeKept && since < recoveryTries*d.TryFor
+func lastChange(mg *v1alpha1.TalosMachine, r v1alpha1.ChangeRecord) configure.Last {
+	before := facts.Readiness(r.NodeBefore)
 	if r.Outcome == v1alpha1.ChangeReverted && v1alpha1.IsRetried(mg.GetAnnotations(), r.Retry) {
-		return configure.Config{Last: configure.Last{NodeBefore: before, Recovering: recovering}}
+		return configure.Last{NodeBefore: before}
 	}
-	return configure.Config{
-		Last: configure.Last{
-			Change: r.Change, Kept: r.Outcome == v1alpha1.ChangeKept, Reverted: r.Outcome == v1alpha1.ChangeReverted,
-			Postponed: r.Outcome == v1alpha1.ChangePostponed, Talos: r.TalosVersion(), Why: r.Why, Started: r.Begun, With: r.With(),
-			NodeBefore: before, Recovering: recovering, Withdrawn: r.Withdrawn,
-		},
-		Trying:  r.Outcome == "" && r.Tried && since < d.TryFor,
-		Overdue: r.Change != "" && r.Outcome == "" && !r.Tried && since > eviction.Timeout(mg.Spec.ForProvider.Drain, drain),
+	return configure.Last{
+		Change: r.Change, Kept: r.Outcome == v1alpha1.ChangeKept, Reverted: r.Outcome == v1alpha1.ChangeReverted,
+		Postponed: r.Outcome == v1alpha1.ChangePostponed, Talos: r.TalosVersion(), Why: r.Why, Started: r.Begun, With: r.With(),
+		NodeBefore: before, Withdrawn: r.Withdrawn,
+	}
+}
+
+func (d *Detector) timing(mg *v1alpha1.TalosMachine, r v1alpha1.ChangeRecord, drain v1alpha1.MachineDrain) configure.Timing {
+	return configure.Timing{
+		Tried: r.Tried, SinceRecord: d.Clock.Since(r.At.Time), TryTimeout: d.TryFor, Settle: d.Settle,
+		DrainTimeout: eviction.Timeout(mg.Spec.ForProvider.Drain, drain),
 	}
 }
 
@@ -147,12 +147,13 @@ func (c *comparison) run(ctx context.Context) (err error) {
 		return err
 	}
 	c.actual, _ = c.Config.Get()
-	c.result.Config = c.lastChange(c.Machine, c.record, c.Access.Drain())
-	config := &c.result.Config
-	config.BootID, config.Underway, config.HasSnapshotStore = c.Live.BootID, c.Locked, c.Access.KeepsSnapshots()
-	config.Recent = c.Locked && config.Last.IsOpen() && c.Clock.Since(c.LockedSince) < c.Settle
+	c.times = c.timing(c.Machine, c.record, c.Access.Drain())
+	c.times.SinceLock = c.Clock.Since(c.LockedSince)
+	c.result.Config = c.times.Apply(configure.Config{
+		Last: lastChange(c.Machine, c.record), BootID: c.Live.BootID, Underway: c.Locked, HasSnapshotStore: c.Access.KeepsSnapshots(),
+	})
 	if why := c.missingInput(); why != "" {
-		config.Active = facts.Unknown[bool](why)
+		c.result.Config.Active = facts.Unknown[bool](why)
 		return nil
 	}
 	if c.result.Contract = facts.Of(""); c.Access.Bundle().Contract() == "" {

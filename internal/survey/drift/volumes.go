@@ -60,7 +60,7 @@ func (c *comparison) readVolumes(ctx context.Context) error {
 func (c *comparison) awaitUncheckedTry() {
 	_, known := c.actual.OnDisk()
 	encrypted := slices.ContainsFunc(c.result.Config.Volumes, func(v volume.Format) bool { return v.Encrypted })
-	if !known && c.record.Digest == "" && c.mayStillRevert() && encrypted {
+	if !known && c.record.Digest == "" && c.times.MayRevert() && encrypted {
 		c.result.Config.AwaitsRevert = true
 	}
 }

@@ -2,6 +2,7 @@ package model
 
 import (
 	"strings"
+	"time"
 
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -136,13 +137,19 @@ func (n note) last() configure.Last {
 	return l
 }
 
+// elapsed is the time that has passed at each age of a try.
+var elapsed = [...]time.Duration{keeps: time.Minute, begun: 0, shows: time.Minute, timeIsUp: 20 * time.Minute}
+
 // config is what Observe says of a configuration.
 func (g *glimpse) config() configure.Config {
 	last := g.note.last()
-	tried := last.IsOpen() && !last.Started && last.Talos == ""
-	c := configure.Config{
-		Last: last, Underway: g.ours, Recent: g.ours && last.IsOpen() && g.age == begun, Trying: tried && g.ours && g.age < timeIsUp,
+	t := configure.Timing{Tried: !last.Started && last.Talos == "", TryTimeout: 5 * time.Minute, DrainTimeout: time.Hour, Settle: time.Second}
+	if t.SinceLock = elapsed[g.age]; g.ours {
+		t.SinceRecord = elapsed[g.age]
+	} else {
+		t.SinceRecord = elapsed[timeIsUp] // A lock expires after the try.
 	}
+	c := t.Apply(configure.Config{Last: last, Underway: g.ours})
 	if !g.answers {
 		return c
 	}
@@ -153,8 +160,10 @@ func (g *glimpse) config() configure.Config {
 	}
 	c.BootID, c.NeedsReboot, c.Change = facts.Of(firstBoot), facts.Of(false), g.change.name()
 	c.Active, c.Persistent = facts.Of(g.runs == g.declared), facts.Of(g.disk == g.declared && !g.hidden)
-	c.Tentative, c.Drain = tried && g.runs != g.disk && !g.hidden, g.replacesTheKubelet
-	return c
+	if c.Drain = g.replacesTheKubelet; g.hidden {
+		return t.FindTry(c, facts.Unknown[bool]("the disk is hidden"))
+	}
+	return t.FindTry(c, facts.Of(g.runs != g.disk))
 }
 
 // status is what a pass writes into the status of its machine.
