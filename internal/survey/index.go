@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/identify"
 )
 
 // claimIndex is the cache index that finds the TalosMachines that claim the same machine, without listing all TalosMachines.
@@ -58,7 +59,7 @@ func keysOf(o client.Object) []string {
 	if !ok {
 		return nil
 	}
-	keys := append(claimOf(m).keys(), clusterKey(m.ClusterName()))
+	keys := append(identify.Claim(m).Keys(), clusterKey(m.ClusterName()))
 	if m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
 		keys = append(keys, controlPlanesKey(m.ClusterName()))
 	}
@@ -81,7 +82,7 @@ func (i *Indexed) listRelated(ctx context.Context, cluster types.NamespacedName)
 		return l.Items, err
 	}
 	for n := range all[:len(all):len(all)] {
-		for _, key := range claimOf(&all[n]).keys() {
+		for _, key := range identify.Claim(&all[n]).Keys() {
 			same, err := i.listByKey(ctx, key)
 			if err != nil {
 				return nil, err

@@ -52,7 +52,7 @@ func queryMachine(ctx context.Context, a Access, m facts.Machine) machineRespons
 	defer cancel()
 
 	// Do not pin the fingerprint: it changes on every boot, so the value for the first configuration is invalid after a reset.
-	id, err := identify(ctx, a, locator{
+	id, err := locate(ctx, a, locator{
 		address: m.Address, maintenanceAddress: m.MaintenanceAddress, pin: talos.Pin{UUID: m.UUID, HardwareAddress: m.HardwareAddress},
 	})
 	if err != nil {
@@ -65,7 +65,7 @@ func queryMachine(ctx context.Context, a Access, m facts.Machine) machineRespons
 }
 
 // observeMaintenance reads the Talos version of a machine in maintenance mode, which serves few other calls.
-func observeMaintenance(ctx context.Context, id identity) facts.Live {
+func observeMaintenance(ctx context.Context, id located) facts.Live {
 	const why = "the machine is in maintenance mode"
 	return facts.Live{
 		Mode: facts.Maintenance, UUID: id.uuid, Stage: id.status.Stage, Ready: id.status.Ready,
@@ -78,7 +78,7 @@ func observeMaintenance(ctx context.Context, id identity) facts.Live {
 
 // observeConfigured runs the remaining queries to a configured machine concurrently. Each query has its own deadline, so a query that
 // hangs, as etcd queries do without quorum, does not use up the time of the others.
-func observeConfigured(ctx context.Context, id identity, role facts.Role) machineResponse {
+func observeConfigured(ctx context.Context, id located, role facts.Role) machineResponse {
 	s := machineResponse{
 		status:  facts.Unknown[talos.EtcdStatus](whyNoEtcd),
 		members: facts.Unknown[[]talos.Member](whyNoEtcd),

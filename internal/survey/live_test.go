@@ -67,7 +67,7 @@ func (m *switchingMachine) System(context.Context) (talos.System, error) {
 // TestIdentifyDuringFirstApply checks that a machine that leaves maintenance mode between two calls is not reported as foreign.
 func TestIdentifyDuringFirstApply(t *testing.T) {
 	maintenance := &fakeMachine{fail: map[string]error{"Status": failed(talos.CertificateRequired)}}
-	id, err := identify(t.Context(), oneMachine{configured: &switchingMachine{}, maintenance: maintenance}, locator{address: "addr"})
+	id, err := locate(t.Context(), oneMachine{configured: &switchingMachine{}, maintenance: maintenance}, locator{address: "addr"})
 	if err != nil || id.mode != facts.Configured || id.uuid != "uuid" {
 		t.Errorf("identify(...): got mode %v, UUID %q and error %v, want a configured machine", id.mode, id.uuid, err)
 	}

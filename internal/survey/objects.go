@@ -16,6 +16,8 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/identity"
+	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
@@ -80,7 +82,7 @@ type objects struct {
 	// others holds TalosMachines of other clusters that may be duplicates.
 	others []*v1alpha1.TalosMachine
 	// claims holds the claims of declared, followed by those of others.
-	claims []claim
+	claims []identity.Claim
 }
 
 // readObjects reads the objects of a cluster without a cache. Callers that arrive before a read starts share it; in a rollout across
@@ -143,9 +145,9 @@ func (o *objects) add(machines []v1alpha1.TalosMachine) error {
 		f.Install = installOf(m, &f, o.takenAt)
 		o.machines = append(o.machines, f)
 	}
-	o.claims = make([]claim, 0, len(machines))
+	o.claims = make([]identity.Claim, 0, len(machines))
 	for _, m := range slices.Concat(o.declared, o.others) {
-		o.claims = append(o.claims, claimOf(m))
+		o.claims = append(o.claims, identify.Claim(m))
 	}
 	o.markDuplicates(o.claims)
 	o.markHostnames()
@@ -335,53 +337,28 @@ func (o *objects) claimObservedUUIDs() {
 	for i := range o.machines {
 		if m := &o.machines[i]; m.UUID == "" && m.Live.IsKnown() {
 			live, _ := m.Live.Get()
-			claims[i].uuid, claims[i].qualified = v1alpha1.PlainUUID(live.UUID), live.UUID
+			claims[i].UUID, claims[i].Qualified = v1alpha1.PlainUUID(live.UUID), live.UUID
 		}
 	}
-	if !slices.Equal(claims, o.claims) {
+	if !slices.EqualFunc(claims, o.claims, func(a, b identity.Claim) bool { return a.Qualified == b.Qualified }) {
 		o.markDuplicates(claims)
 	}
 }
 
-// markDuplicates records, for each machine, the other TalosMachines that block it as a duplicate. TalosMachines whose removal is complete
-// have no claim, so that the hardware can be reused.
-func (o *objects) markDuplicates(claims []claim) {
-	byAddress, byUUID := make(map[string][]claim, len(claims)), make(map[string][]claim, len(claims))
-	for _, c := range claims {
-		if isRemovalComplete(c.object) {
-			continue
-		}
-		byAddress[c.address] = append(byAddress[c.address], c)
-		if c.uuid != "" {
-			byUUID[c.uuid] = append(byUUID[c.uuid], c)
-		}
+// markDuplicates records, for each machine, the other TalosMachines that block it as a duplicate.
+func (o *objects) markDuplicates(claims []identity.Claim) {
+	index := make(identity.Index, 2*len(claims))
+	for i := range claims {
+		index.Add(&claims[i])
 	}
 	for i := range o.machines {
-		mine := claims[i]
 		o.machines[i].SameMachine = nil
-		if isRemovalComplete(mine.object) {
-			continue
-		}
-		for _, c := range slices.Concat(byAddress[mine.address], byUUID[mine.uuid]) {
-			if c.object != mine.object && c.blocks(mine) {
-				o.machines[i].SameMachine = append(o.machines[i].SameMachine, o.displayName(c.object))
+		for _, c := range index.Candidates(claims[i]) {
+			if !claims[i].IsRemoved && c.Blocks(claims[i]) {
+				o.machines[i].SameMachine = append(o.machines[i].SameMachine, strings.TrimPrefix(c.Namespace+"/"+c.Name, o.name.Namespace+"/"))
 			}
 		}
 		slices.Sort(o.machines[i].SameMachine)
 		o.machines[i].SameMachine = slices.Compact(o.machines[i].SameMachine)
 	}
-}
-
-// isRemovalComplete reports whether the removal of a machine is complete. It returns false if the removal record cannot be parsed.
-func isRemovalComplete(m *v1alpha1.TalosMachine) bool {
-	r, err := m.RemovalRecord()
-	return err == nil && r != nil && r.Completed
-}
-
-// displayName returns the name of a TalosMachine, prefixed with its namespace if that differs from the cluster's.
-func (o *objects) displayName(m *v1alpha1.TalosMachine) string {
-	if m.GetNamespace() == o.name.Namespace {
-		return m.GetName()
-	}
-	return m.GetNamespace() + "/" + m.GetName()
 }

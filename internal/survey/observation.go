@@ -57,7 +57,7 @@ func readDisks(ctx context.Context, m Machine) (d Disks, err error) {
 func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Access) (Observation, error) {
 	ctx, cancel := context.WithTimeout(ctx, budgetOf(a.Machine(m.Spec.ForProvider.Address)))
 	defer cancel()
-	id, err := identify(ctx, a, locator{
+	id, err := locate(ctx, a, locator{
 		address: m.Spec.ForProvider.Address, maintenanceAddress: m.Spec.ForProvider.MaintenanceAddress, fingerprint: pinnedFingerprint(m),
 		pin: talos.Pin{UUID: m.PinnedUUID(), HardwareAddress: m.PinnedHardwareAddress()},
 	})

@@ -10,7 +10,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/identity"
 	"github.com/maesh/provider-ichor/internal/decide/machinepolicy"
+	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/address"
@@ -47,7 +49,7 @@ func (r *reconciler) observeMachines(
 	if err != nil {
 		return nil, err
 	}
-	claims := survey.ClaimsOf(machines.Items, namespace)
+	claims := claimIndex{identify.Index(machines.Items...), namespace}
 	out := make([]v1alpha1.InventoryMachineStatus, len(listed))
 	var g errgroup.Group
 	g.SetLimit(maxConcurrentProbes)
@@ -70,15 +72,27 @@ func (r *reconciler) observeMachines(
 	return out, ctx.Err()
 }
 
+// A claimIndex holds the claims of all TalosMachines, for the inventories of one namespace.
+type claimIndex struct {
+	identity.Index
+
+	namespace string
+}
+
+// offer returns the claim of a machine in an inventory. Any argument may be empty.
+func (c claimIndex) offer(at, uuid string, hardware ...string) identity.Claim {
+	return identity.Claim{Namespace: c.namespace, Address: address.Normalize(at), UUID: strings.ToLower(uuid), Observed: hardware}
+}
+
 // claimedBy returns the TalosMachine that claims the address or the pins of an entry, or an empty string.
-func claimedBy(claims survey.Claims, m v1alpha1.InventoryMachine) string {
-	return claims.ClaimedBy(m.Address, m.UUID, strings.Fields(strings.ToLower(m.HardwareAddress))...)
+func claimedBy(claims claimIndex, m v1alpha1.InventoryMachine) string {
+	return claims.ClaimedBy(claims.offer(m.Address, m.UUID, strings.Fields(strings.ToLower(m.HardwareAddress))...))
 }
 
 // mayShareUUID reports whether an entry matches a claim only by a UUID that is not unique. The hardware addresses of its machine then
 // determine whether the machine is taken.
-func mayShareUUID(claims survey.Claims, m v1alpha1.InventoryMachine) bool {
-	return m.HardwareAddress == "" && claims.ClaimedBy(m.Address, "") == "" && claims.IsSharedUUID(m.UUID)
+func mayShareUUID(claims claimIndex, m v1alpha1.InventoryMachine) bool {
+	return m.HardwareAddress == "" && claims.ClaimedBy(claims.offer(m.Address, "")) == "" && claims.IsSharedUUID(claims.offer("", m.UUID))
 }
 
 // readIdentity stores the identity of a machine in its status, and returns the machine's stage.
@@ -95,9 +109,9 @@ func readIdentity(ctx context.Context, d talosAPI, s *v1alpha1.InventoryMachineS
 }
 
 // probeMachine queries a machine whose address no TalosMachine has claimed, and fills in its status.
-func probeMachine(ctx context.Context, d talosAPI, m v1alpha1.InventoryMachine, claims survey.Claims, s *v1alpha1.InventoryMachineStatus) {
+func probeMachine(ctx context.Context, d talosAPI, m v1alpha1.InventoryMachine, claims claimIndex, s *v1alpha1.InventoryMachineStatus) {
 	stage, err := readIdentity(ctx, d, s)
-	takenBy := claims.ClaimedBy("", s.UUID, s.HardwareAddresses...)
+	takenBy := claims.ClaimedBy(claims.offer("", s.UUID, s.HardwareAddresses...))
 	switch class := talos.ClassOf(err); {
 	case class == talos.CertificateRequired:
 		s.State, s.Message = v1alpha1.InventoryNotBlank, "The machine is already configured. Reset it, or remove it from the inventory"

@@ -20,8 +20,8 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
+	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
-	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 const name = "talosinventory." + v1alpha1.Group
@@ -102,7 +102,7 @@ func (r *reconciler) inventoriesForMachine(ctx context.Context, o client.Object)
 	if err := r.kube.List(ctx, l); err != nil || !ok {
 		return nil // The next poll detects the change.
 	}
-	claims := survey.ClaimsOf([]v1alpha1.TalosMachine{*m}, m.GetNamespace())
+	claims := claimIndex{identify.Index(*m), m.GetNamespace()}
 	var requests []reconcile.Request
 	for i := range l.Items {
 		inventory := &l.Items[i]

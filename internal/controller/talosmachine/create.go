@@ -19,6 +19,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rejoin"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/survey/drift"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -109,34 +110,14 @@ func (e *external) checkMayConfigure(ctx context.Context, mg *v1alpha1.TalosMach
 	if err := e.reader.Get(ctx, client.ObjectKeyFromObject(mg), now); err != nil {
 		return fmt.Errorf("cannot get the TalosMachine: %w", err)
 	}
-	switch record, err := now.RemovalRecord(); {
-	case err != nil:
-		return err
-	case now.GetUID() != mg.GetUID() || meta.WasDeleted(now):
-		return fmt.Errorf("cannot configure TalosMachine %q: it is being deleted", mg.GetName())
-	case !now.Spec.ForProvider.Approved:
-		return fmt.Errorf("cannot configure TalosMachine %q: it is not approved", mg.GetName())
-	case record != nil:
-		return fmt.Errorf("cannot configure TalosMachine %q: its removal from the cluster has started or is complete", mg.GetName())
-	}
 	cluster := &v1alpha1.TalosCluster{}
 	if err := e.reader.Get(ctx, clusterOf(mg), cluster); err != nil {
 		return fmt.Errorf("cannot get the TalosCluster: %w", err)
 	}
-	if meta.WasDeleted(cluster) {
-		return fmt.Errorf("cannot configure the machine: TalosCluster %q is being deleted", cluster.GetName())
-	}
-	if uuid := strings.ToLower(e.observed.Live.UUID); now.ClaimedUUID() != uuid {
-		return fmt.Errorf("the SMBIOS UUID %q of the machine at %s must be recorded before the machine is configured; retrying",
-			uuid, mg.MaintenanceAddress())
-	}
-	return nil
+	return identify.Recipient(now).CheckFirst(identify.Recipient(mg), e.observed.Sighting().Qualified, meta.WasDeleted(cluster))
 }
 
 // checkIsUnique returns uncached facts, or an error if another TalosMachine has the identity or the hostname of this one.
-//
-// Each TalosMachine saves the UUID that it has observed before it reads the others. Of two that observe the same UUID, at least the later
-// one therefore finds the other, so both are never configured. This needs no record that a crash or a restore could leave behind.
 func (e *external) checkIsUnique(ctx context.Context, mg *v1alpha1.TalosMachine) (facts.Cluster, error) {
 	f, err := e.survey.Objects(ctx, clusterOf(mg))
 	if err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
@@ -12,9 +11,11 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/identity"
+	"github.com/maesh/provider-ichor/internal/identify"
+	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/survey"
-	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 // adopt pins a configured machine to a TalosMachine without an external name, such as one that was restored without its annotations. It
@@ -23,13 +24,12 @@ func (e *external) adopt(mg *v1alpha1.TalosMachine) (bool, error) {
 	if meta.GetExternalName(mg) != "" {
 		return false, nil
 	}
-	if mg.PinnedUUID() == "" && mg.Spec.ForProvider.HardwareAddress == "" { // The spec cannot pin a zero UUID.
-		if err := e.subject(mg).CheckIdentity(); err != nil {
-			return false, unavailableError(reasons.ForeignCluster,
-				"The machine at %s is already configured and does not match the spec: %s. The provider does not change it. Correct the spec, "+
-					"pin the machine with spec.forProvider.uuid, or reset it. If the Ready condition then requires the annotation "+
-					"ichor.maesh.dev/rejoin, set it", mg.Spec.ForProvider.Address, err)
-		}
+	spec := identity.Membership{Role: string(mg.Spec.ForProvider.Role), Hostname: mg.Hostname()}
+	if bundle := e.clients.Bundle(); bundle != nil {
+		spec.ClusterID = bundle.ClusterID()
+	}
+	if err := identify.Pins(mg).CheckAdoption(spec, e.observed.Membership()); err != nil {
+		return false, unavailableError(reasons.ForeignCluster, "%s", conditions.Sentence(err))
 	}
 	if e.observed.Live.UUID == "" {
 		return false, errors.New("the machine does not report its SMBIOS UUID")
@@ -38,42 +38,18 @@ func (e *external) adopt(mg *v1alpha1.TalosMachine) (bool, error) {
 	return true, nil
 }
 
-// isFirstObservation reports whether the status lacks the observed identity. Other TalosMachines find duplicates through that status.
-func isFirstObservation(mg *v1alpha1.TalosMachine, o survey.Observation) bool {
-	addresses, known := o.HardwareAddresses.Get()
-	isRecorded := known && slices.Equal(addresses, mg.Status.AtProvider.HardwareAddresses)
-	needsAddresses := mg.PinnedHardwareAddress() != "" && meta.GetExternalName(mg) == ""
-	return mg.ClaimedUUID() != strings.ToLower(o.Live.UUID) || (needsAddresses && !isRecorded)
-}
-
-// distrustsUUID reports whether a machine needs a pinned hardware address even if no other TalosMachine claims its UUID. A maintenance
-// address is a lease that any machine can get, and a machine there with the same UUID would be taken for proof of a reset.
-func distrustsUUID(mg *v1alpha1.TalosMachine, o survey.Observation) bool {
-	hasLease := mg.Spec.ForProvider.MaintenanceAddress != "" && meta.GetExternalName(mg) != ""
-	return hasLease || v1alpha1.IsPlaceholderUUID(mg.ClaimedUUID()) || isLookalike(mg, o)
-}
-
-// isLookalike reports whether a machine in maintenance mode has the pinned UUID, but none of the recorded hardware addresses.
-func isLookalike(mg *v1alpha1.TalosMachine, o survey.Observation) bool {
-	addresses, _ := o.HardwareAddresses.Get()
-	return o.Live.Mode == facts.Maintenance && o.Live.UUID == mg.PinnedUUID() && len(addresses) > 0 &&
-		!slices.ContainsFunc(addresses, func(a string) bool { return slices.Contains(mg.Status.AtProvider.HardwareAddresses, a) })
-}
-
-// pinHardwareAddress pins an observed hardware address if the UUID does not identify the machine. Until the first configuration, the pin
-// follows the machine at the address. It reports whether the pin has changed, which makes the current observation obsolete.
+// pinHardwareAddress reports whether it has changed the pin, which makes the current observation obsolete.
 func (e *external) pinHardwareAddress(ctx context.Context, mg *v1alpha1.TalosMachine) (bool, error) {
-	observed, pinned := mg.Status.AtProvider.HardwareAddresses, mg.PinnedHardwareAddress()
-	isFixed := pinned != "" && (meta.GetExternalName(mg) != "" || slices.Contains(observed, pinned))
-	if len(observed) == 0 || mg.Spec.ForProvider.HardwareAddress != "" || isFixed || !canLateInitialize(mg) {
+	pin, onlyIfShared := identify.Pins(mg).NextPin(e.observed.Sighting())
+	if pin == "" || !canLateInitialize(mg) {
 		return false, nil
 	}
-	if pinned == "" && !distrustsUUID(mg, e.observed.Observation) {
+	if onlyIfShared {
 		if shared, err := e.cache.SharesUUID(ctx, mg); !shared || err != nil {
 			return false, err
 		}
 	}
-	if err := optimistic.Annotate(ctx, e.kube, mg, map[string]string{v1alpha1.AnnotationHardwareAddress: observed[0]}); err != nil {
+	if err := optimistic.Annotate(ctx, e.kube, mg, map[string]string{v1alpha1.AnnotationHardwareAddress: pin}); err != nil {
 		return false, fmt.Errorf("cannot pin the hardware address: %w", err)
 	}
 	e.requeueSoon(mg)
@@ -82,17 +58,8 @@ func (e *external) pinHardwareAddress(ctx context.Context, mg *v1alpha1.TalosMac
 
 // checkUUID returns an error if the machine at the address is not the pinned one.
 func checkUUID(mg *v1alpha1.TalosMachine, uuid string) error {
-	pinned, plain := mg.PinnedUUID(), v1alpha1.PlainUUID(uuid)
-	switch {
-	case pinned != "" && v1alpha1.PlainUUID(pinned) != plain:
-		return unavailableError(reasons.IdentityMismatch, "A different machine responds at %s: its SMBIOS UUID is %s instead of %s. The "+
-			"provider does not change it. Correct spec.forProvider.address, or delete this TalosMachine and create a new one for the other "+
-			"machine. If only the UUID has changed, for example after a firmware update, set spec.forProvider.uuid to the new value",
-			mg.Spec.ForProvider.Address, plain, v1alpha1.PlainUUID(pinned))
-	case strings.HasSuffix(uuid, talos.OtherHardware):
-		return unavailableError(reasons.IdentityMismatch, "A different machine responds at %s: it does not have the hardware address %s. "+
-			"The provider does not change it. Correct spec.forProvider.address. If the network card was replaced, set "+
-			"spec.forProvider.hardwareAddress to its new address", mg.Spec.ForProvider.Address, mg.PinnedHardwareAddress())
+	if err := identify.Pins(mg).Check(survey.Observation{Live: facts.Live{UUID: uuid}}.Sighting()); err != nil {
+		return unavailableError(reasons.IdentityMismatch, "%s", conditions.Sentence(err))
 	}
 	return nil
 }

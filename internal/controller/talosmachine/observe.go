@@ -15,6 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rollout"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/survey/drift"
@@ -135,19 +136,19 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 		_, pinErr := e.pinHardwareAddress(ctx, mg) // A replacement with the same UUID must not wait for a dead machine.
 		return cmp.Or(e.observeUnreachable(ctx, mg, err), pinErr)
 	}
-	first := isFirstObservation(mg, o)
+	first := identify.Pins(mg).IsFirst(o.Sighting())
 	e.observed.Observation = o
 	e.setLiveStatus(mg, o)
 	e.setStorageStatus(ctx, mg, o)
 	if pinned, err := e.pinHardwareAddress(ctx, mg); pinned || err != nil {
 		return err
 	}
-	f, err := e.identify(ctx, mg, first)
+	f, err := e.verifyIdentity(ctx, mg, first)
 	switch {
 	case err != nil:
 		return err
 	case o.Live.Mode == facts.Maintenance && first:
-		e.observed.phase = phaseUnconfigured // The UUID must be in the status before the configuration is sent. See checkIsUnique.
+		e.observed.phase = phaseUnconfigured // The UUID must be in the status before the configuration is sent. See identity.Recipient.CheckFirst.
 		e.requeueSoon(mg)
 		return nil
 	case o.Live.Mode == facts.Maintenance:
@@ -161,8 +162,8 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 	return err
 }
 
-// identify returns the cached facts with the machine's current state, or an error unless the machine is the only one with its identity.
-func (e *external) identify(ctx context.Context, mg *v1alpha1.TalosMachine, first bool) (facts.Cluster, error) {
+// verifyIdentity returns the cached facts with the machine's current state, or an error unless the machine is the only one with its identity.
+func (e *external) verifyIdentity(ctx context.Context, mg *v1alpha1.TalosMachine, first bool) (facts.Cluster, error) {
 	if err := checkUUID(mg, e.observed.Live.UUID); err != nil {
 		e.setReplacedStatus(ctx, mg)
 		return facts.Cluster{}, err

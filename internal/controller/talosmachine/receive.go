@@ -22,10 +22,8 @@ func (e *external) checkMayReceive(ctx context.Context, mg *v1alpha1.TalosMachin
 	if err := e.reader.Get(ctx, client.ObjectKeyFromObject(mg), now); err != nil {
 		return fmt.Errorf("cannot get the TalosMachine: %w", err)
 	}
-	p, known := now.Spec.ForProvider, mg.Spec.ForProvider
-	if now.GetUID() != mg.GetUID() || !p.Approved || now.ClusterName() != mg.ClusterName() || p.Role != known.Role ||
-		identify.Of(p) != identify.Of(known) {
-		return fmt.Errorf("TalosMachine %q was modified before its configuration was applied; retrying", mg.GetName())
+	if err := identify.Recipient(now).CheckUnchanged(identify.Recipient(mg)); err != nil {
+		return err
 	}
 	policies, machine, err := survey.PolicyInputs(ctx, e.reader, now)
 	if err != nil {

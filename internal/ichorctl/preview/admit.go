@@ -13,6 +13,7 @@ import (
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/decide/identity"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/validation"
 )
@@ -73,7 +74,7 @@ func (d *ClusterObjects) state() validation.State {
 }
 
 func (f *Files) admitMachines(ctx context.Context, v *validation.Validator, before, after ClusterObjects) error {
-	owners := map[string][]*v1alpha1.TalosMachine{}
+	owners := identity.Index{}
 	for _, name := range slices.Sorted(maps.Keys(after.Machines)) {
 		m := after.Machines[name]
 		err := admitMachine(ctx, v, after.Cluster, before.Machines[name], m)
@@ -102,28 +103,20 @@ func admitMachine(ctx context.Context, v *validation.Validator, c *v1alpha1.Talo
 	return cmp.Or(validation.CheckAddresses(m.Spec.ForProvider), err)
 }
 
-// checkUnique returns an error if another machine has the address or the identity of m. It records m in owners. Machines may share a UUID
-// if they pin different hardware addresses.
-func checkUnique(owners map[string][]*v1alpha1.TalosMachine, m *v1alpha1.TalosMachine) error {
-	p, pin := m.Spec.ForProvider, m.PinnedHardwareAddress()
-	for _, id := range []struct{ field, value string }{
-		{"address", address.Normalize(p.Address)}, {"uuid", strings.ToLower(p.UUID)}, {"hardwareAddress", strings.ToLower(p.HardwareAddress)},
-	} {
-		if id.value == "" {
-			continue
-		}
-		for _, other := range owners[id.field+id.value] {
-			err := fmt.Errorf("spec.forProvider.%s %q is already used by TalosMachine %s", id.field, id.value, other.GetName())
-			switch otherPin := other.PinnedHardwareAddress(); {
-			case id.field != "uuid":
-				return err
-			case pin == "" || otherPin == "" || pin == otherPin:
-				return fmt.Errorf("%w. If the machines share a UUID, set a different hardwareAddress for each of them", err)
-			}
-		}
-		owners[id.field+id.value] = append(owners[id.field+id.value], m)
+// checkUnique returns an error if another machine has the address or the identity in the spec of m. It records m in owners.
+func checkUnique(owners identity.Index, m *v1alpha1.TalosMachine) error {
+	p := m.Spec.ForProvider
+	c := &identity.Claim{Name: m.GetName(), Address: address.Normalize(p.Address), UUID: strings.ToLower(p.UUID), Pin: m.PinnedHardwareAddress()}
+	switch other, field := owners.AddUnique(c); field {
+	case "":
+		return nil
+	case "uuid":
+		return fmt.Errorf("spec.forProvider.uuid %q is already used by TalosMachine %s. If the machines share a UUID, set a different "+
+			"hardwareAddress for each of them", c.UUID, other)
+	default:
+		value := map[string]string{"address": c.Address, "hardwareAddress": c.Pin}[field]
+		return fmt.Errorf("spec.forProvider.%s %q is already used by TalosMachine %s", field, value, other)
 	}
-	return nil
 }
 
 // admitConfigMaps validates the objects with changed ConfigMaps. The webhook does not see such a change, and admit skips unchanged specs.

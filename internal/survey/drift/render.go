@@ -3,7 +3,6 @@ package drift
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -181,33 +180,4 @@ func (s Subject) readPatch(ctx context.Context, p v1alpha1.ConfigPatch) ([]byte,
 		return nil, fmt.Errorf("key %q does not exist in ConfigMap %q", ref.Key, ref.Name)
 	}
 	return []byte(p.Inline), nil
-}
-
-// CheckIdentity returns an error unless the running configuration has the cluster ID, the role and the hostname of the TalosMachine.
-func (s Subject) CheckIdentity() error {
-	config, ok := s.Config.Get()
-	if !ok {
-		return fmt.Errorf("cannot read its configuration: %s", s.Config.Why())
-	}
-	is, err := machineconfig.Identify(config.Active)
-	if err != nil {
-		return err
-	}
-	role := v1alpha1.MachineRole(is.Role)
-	if is.Role == "init" { // In old clusters, the first control plane node has this type.
-		role = v1alpha1.RoleControlPlane
-	}
-	switch bundle := s.Access.Bundle(); {
-	case bundle == nil:
-		return errors.New("the PKI of its cluster is unknown, so the machine must be pinned by its UUID")
-	case is.ClusterID != bundle.ClusterID():
-		return fmt.Errorf("it belongs to the cluster with ID %q", is.ClusterID)
-	case role != s.Machine.Spec.ForProvider.Role:
-		return fmt.Errorf("its role is %q", is.Role)
-	case is.Hostname == "":
-		return errors.New("its configuration has no hostname, so the machine must be pinned by its UUID")
-	case is.Hostname != s.Machine.Hostname():
-		return fmt.Errorf("its hostname is %q", is.Hostname)
-	}
-	return nil
 }

@@ -26,6 +26,7 @@ var speakers = []string{
 	"decide/deleteguard",
 	"decide/etcd",
 	"decide/guard",
+	"decide/identity",
 	"decide/install",
 	"decide/installer",
 	"decide/operation",

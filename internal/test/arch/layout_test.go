@@ -88,6 +88,9 @@ var layout = map[string]layer{
 	"internal/decide/planner": {
 		imports: []string{"apis/reasons", "internal/decide/approval"},
 	},
+	"internal/decide/identity": {
+		imports: []string{"internal/decide/approval", "internal/decide/facts"},
+	},
 	"internal/decide/rules": {
 		imports: []string{"internal/compat", "internal/decide/facts", "internal/decide/installer", "internal/decide/upgrade"},
 	},
@@ -111,11 +114,10 @@ var layout = map[string]layer{
 
 	"internal/survey": {
 		imports: []string{
-			"internal/decide/installer", "internal/imagefactory",
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/connect", "internal/decide/facts",
-			"internal/decide/machinepolicy", "internal/decide/rotation", "internal/decide/upgrade", "internal/decide/volume",
-			"internal/eviction", "internal/kube/consistent", "internal/spec", "internal/talos", "internal/talos/address",
-			"internal/talos/machineconfig",
+			"internal/decide/identity", "internal/decide/installer", "internal/decide/machinepolicy", "internal/decide/rotation",
+			"internal/decide/upgrade", "internal/decide/volume", "internal/eviction", "internal/identify", "internal/imagefactory",
+			"internal/kube/consistent", "internal/spec", "internal/talos", "internal/talos/address", "internal/talos/machineconfig",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -211,8 +213,8 @@ var layout = map[string]layer{
 	},
 	"internal/controller/talosinventory": {
 		imports: []string{
-			"apis/v1alpha1", "internal/controller/wiring", "internal/decide/machinepolicy", "internal/kube/ratelimit", "internal/survey",
-			"internal/talos", "internal/talos/address",
+			"apis/v1alpha1", "internal/controller/wiring", "internal/decide/identity", "internal/decide/machinepolicy", "internal/identify",
+			"internal/kube/ratelimit", "internal/survey", "internal/talos", "internal/talos/address",
 		},
 		never: noTalosAPI,
 	},
@@ -241,12 +243,12 @@ var layout = map[string]layer{
 		imports: []string{
 			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/talosmachine/watch",
 			"internal/controller/wiring", "internal/decide/configure", "internal/decide/deleteguard", "internal/decide/etcd",
-			"internal/decide/facts", "internal/decide/guard", "internal/decide/install", "internal/decide/machinepolicy",
-			"internal/decide/rejoin", "internal/decide/removal", "internal/decide/rollout", "internal/decide/step",
-			"internal/decide/upgrade", "internal/decide/volume", "internal/disruption", "internal/eviction", "internal/identify",
-			"internal/imagefactory", "internal/kube/clusterlock", "internal/kube/conditions", "internal/kube/optimistic",
-			"internal/kube/requeue", "internal/kube/shard", "internal/metrics", "internal/spec", "internal/survey", "internal/survey/drift",
-			"internal/talos", "internal/talos/machineconfig",
+			"internal/decide/facts", "internal/decide/guard", "internal/decide/identity", "internal/decide/install",
+			"internal/decide/machinepolicy", "internal/decide/rejoin", "internal/decide/removal", "internal/decide/rollout",
+			"internal/decide/step", "internal/decide/upgrade", "internal/decide/volume", "internal/disruption", "internal/eviction",
+			"internal/identify", "internal/imagefactory", "internal/kube/clusterlock", "internal/kube/conditions",
+			"internal/kube/optimistic", "internal/kube/requeue", "internal/kube/shard", "internal/metrics", "internal/spec",
+			"internal/survey", "internal/survey/drift", "internal/talos", "internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
@@ -408,7 +410,7 @@ var layout = map[string]layer{
 		never: noReconcile,
 	},
 	"internal/identify": {
-		imports: []string{"apis/v1alpha1", "internal/decide/approval"},
+		imports: []string{"apis/v1alpha1", "internal/decide/approval", "internal/decide/identity", "internal/talos/address"},
 		never:   both(noTalosAPI, noReconcile),
 	},
 	"internal/machineclass": {
@@ -418,8 +420,8 @@ var layout = map[string]layer{
 	"internal/schedule": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/topology/roster": {
 		imports: []string{
-			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/planner", "internal/identify", "internal/machineclass",
-			"internal/talos/address",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/identity", "internal/decide/planner", "internal/identify",
+			"internal/machineclass", "internal/talos/address",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -462,9 +464,9 @@ var layout = map[string]layer{
 	},
 	"internal/ichorctl/preview": {
 		imports: []string{
-			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/decide/installer", "internal/decide/planner",
-			"internal/decide/volume", "internal/imagefactory", "internal/machineclass", "internal/spec", "internal/talos/address",
-			"internal/talos/machineconfig", "internal/topology/roster", "internal/validation", "package",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/decide/identity", "internal/decide/installer",
+			"internal/decide/planner", "internal/decide/volume", "internal/imagefactory", "internal/machineclass", "internal/spec",
+			"internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster", "internal/validation", "package",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},

@@ -12,6 +12,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/identity"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
@@ -165,16 +166,16 @@ func mergeNode(pool, own *v1alpha1.MachineNode, zone string) v1alpha1.MachineNod
 
 // CheckDuplicates returns an error if two machines have the same name or address.
 func CheckDuplicates(machines []Machine) error {
-	names, addresses := map[string]bool{}, map[string]string{}
+	names, addresses := map[string]bool{}, identity.Index{}
 	for _, m := range machines {
 		at := address.Normalize(m.Parameters.Address)
-		switch other := addresses[at]; {
+		switch other, _ := addresses.AddUnique(&identity.Claim{Name: m.Name, Address: at}); {
 		case names[m.Name]:
 			return fmt.Errorf("machine %q is listed twice: names must be unique across control planes and all pools", m.Name)
 		case other != "" && at != "":
 			return fmt.Errorf("machines %q and %q have the same address %s", other, m.Name, at)
 		}
-		names[m.Name], addresses[at] = true, m.Name
+		names[m.Name] = true
 	}
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// An identity holds the mode and the UUID of a reachable machine, and a client for it.
-type identity struct {
+// A located machine holds the mode and the UUID of a reachable machine, and a client for it.
+type located struct {
 	mode facts.Mode
 	uuid string
 	// status is already populated for a machine in maintenance mode.
@@ -26,9 +26,9 @@ type locator struct {
 	pin                                      talos.Pin
 }
 
-// identify finds a machine at its address, or else at its maintenance address. A DHCP server can give the maintenance address to
+// locate finds a machine at its address, or else at its maintenance address. A DHCP server can give the maintenance address to
 // another machine, so a response with another identity there only means that this machine is unreachable.
-func identify(ctx context.Context, a Access, l locator) (identity, error) {
+func locate(ctx context.Context, a Access, l locator) (located, error) {
 	id, err := identifyAt(ctx, a, l.address, l)
 	switch {
 	case l.maintenanceAddress == "", err != nil && talos.ClassOf(err) != talos.Unreachable:
@@ -43,16 +43,16 @@ func identify(ctx context.Context, a Access, l locator) (identity, error) {
 }
 
 // identifyAtMaintenanceAddress accepts only the pinned machine in maintenance mode. err is the reason why it was not found at its address.
-func identifyAtMaintenanceAddress(ctx context.Context, a Access, l locator, err error) (identity, error) {
+func identifyAtMaintenanceAddress(ctx context.Context, a Access, l locator, err error) (located, error) {
 	switch id, other := identifyAt(ctx, a, l.maintenanceAddress, l); {
 	case talos.ClassOf(other) == talos.FingerprintMismatch:
-		return identity{}, other
+		return located{}, other
 	case other != nil:
-		return identity{}, fmt.Errorf("%w. It is not at its maintenance address %q either: %s", err, l.maintenanceAddress, talos.CauseOf(other))
+		return located{}, fmt.Errorf("%w. It is not at its maintenance address %q either: %s", err, l.maintenanceAddress, talos.CauseOf(other))
 	case l.pin.UUID != "" && !strings.EqualFold(id.uuid, l.pin.UUID):
-		return identity{}, fmt.Errorf("%w. A different machine, with UUID %s, has its maintenance address %q", err, id.uuid, l.maintenanceAddress)
+		return located{}, fmt.Errorf("%w. A different machine, with UUID %s, has its maintenance address %q", err, id.uuid, l.maintenanceAddress)
 	case id.mode == facts.Configured:
-		return identity{}, fmt.Errorf("%w. The machine is configured, but still has its maintenance address. Set "+
+		return located{}, fmt.Errorf("%w. The machine is configured, but still has its maintenance address. Set "+
 			"spec.forProvider.address to %[2]q until a patch has added the static address", err, l.maintenanceAddress)
 	default:
 		return id, nil
@@ -65,14 +65,14 @@ func identifyAtMaintenanceAddress(ctx context.Context, a Access, l locator, err 
 // The order of the calls matters. A TLS connection that verifies against the cluster CA proves that the machine is configured. The
 // maintenance client is used only if the machine presents a different CA; a machine in another cluster then requires a client
 // certificate. Any other result is an error.
-func identifyAt(ctx context.Context, a Access, address string, l locator) (identity, error) {
+func identifyAt(ctx context.Context, a Access, address string, l locator) (located, error) {
 	talosAPI := a.Machine(address)
 	uuid, err := l.pin.Identify(ctx, talosAPI)
 	if err == nil {
-		return identity{mode: facts.Configured, uuid: uuid, talosAPI: talosAPI}, nil
+		return located{mode: facts.Configured, uuid: uuid, talosAPI: talosAPI}, nil
 	}
 	if talos.ClassOf(err) != talos.WrongCluster {
-		return identity{}, err
+		return located{}, err
 	}
 
 	talosAPI = a.Maintenance(address, l.fingerprint)
@@ -82,18 +82,18 @@ func identifyAt(ctx context.Context, a Access, address string, l locator) (ident
 		// The machine may have loaded its configuration between the two calls.
 		configured := a.Machine(address)
 		if uuid, err := l.pin.Identify(ctx, configured); err == nil {
-			return identity{mode: facts.Configured, uuid: uuid, talosAPI: configured}, nil
+			return located{mode: facts.Configured, uuid: uuid, talosAPI: configured}, nil
 		}
-		return identity{}, &talos.Error{Op: "identify the machine", Address: address, Class: talos.WrongCluster,
+		return located{}, &talos.Error{Op: "identify the machine", Address: address, Class: talos.WrongCluster,
 			Err: errors.New("it is configured with the PKI of another cluster")}
 	case merr != nil:
-		return identity{}, merr
+		return located{}, merr
 	case st.Stage != stageMaintenance:
-		return identity{}, &talos.Error{Op: "query the machine", Address: address, Class: talos.NotReady,
+		return located{}, &talos.Error{Op: "query the machine", Address: address, Class: talos.NotReady,
 			Err: fmt.Errorf("it is in stage %q and has not loaded a configuration yet", st.Stage)}
 	}
 	if uuid, err = l.pin.Identify(ctx, talosAPI); err != nil {
-		return identity{}, err
+		return located{}, err
 	}
-	return identity{mode: facts.Maintenance, uuid: uuid, status: st, talosAPI: talosAPI}, nil
+	return located{mode: facts.Maintenance, uuid: uuid, status: st, talosAPI: talosAPI}, nil
 }
