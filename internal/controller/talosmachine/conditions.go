@@ -4,18 +4,16 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/clock"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/controller/talosmachine/status"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/decide/install"
 	"github.com/maesh/provider-ichor/internal/decide/rejoin"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/kube/conditions"
@@ -39,31 +37,6 @@ const (
 type marker struct {
 	record event.Recorder
 	clock  clock.PassiveClock
-}
-
-func setCondition(mg *v1alpha1.TalosMachine, t xpv2.ConditionType, s corev1.ConditionStatus, r xpv2.ConditionReason, message string) {
-	if mg.GetCondition(t).Reason == reasons.LastKeyFailed && r != reasons.LastKeyFailed {
-		return // Operations depend on this reason, so a failed read must not replace it. See clearKeyFailure.
-	}
-	mg.SetConditions(conditions.Stamp(conditions.New(t, s, r, message), mg, metav1.Now().Time))
-}
-
-// clearKeyFailure lets setCondition replace the reason LastKeyFailed. Call it only if the machine shows that the failure has ended.
-func clearKeyFailure(mg *v1alpha1.TalosMachine) {
-	if c := mg.GetCondition(v1alpha1.TypeConfigApplied); c.Reason == reasons.LastKeyFailed {
-		c.Reason, c.Message = reasons.Verifying, "The volume STATE opens with its keys"
-		mg.SetConditions(c)
-	}
-}
-
-// keepTransitionTimes restores the transition time of unchanged conditions. Observe reports drift and Update then reports the wait. If
-// that counted as a transition, every reconcile would write thousands of waiting machines and lose the start time of the wait.
-func keepTransitionTimes(mg *v1alpha1.TalosMachine, before []xpv2.Condition) {
-	for i, c := range mg.Status.Conditions {
-		if same := slices.IndexFunc(before, c.Equal); same >= 0 {
-			mg.Status.Conditions[i].LastTransitionTime = before[same].LastTransitionTime
-		}
-	}
 }
 
 // A phase selects the conditions of a machine. The zero value leaves them unchanged.
@@ -116,14 +89,14 @@ func (e *external) report(mg *v1alpha1.TalosMachine, err error) {
 	case o.phase == phaseRemoved:
 		e.marker.markRemoved(mg)
 	case o.phase == phaseUnapproved, o.phase == phaseUnapprovedDuplicate:
-		markRemovable(mg, facts.Cluster{}, facts.Machine{})
+		status.MarkRemovable(mg, facts.Cluster{}, facts.Machine{})
 	case o.phase == phaseConfigured:
 		e.setDriftStatus(mg)
-		if markReady(mg, o.Observation, o.facts); err == nil {
+		if status.MarkReady(mg, o.Observation, o.facts); err == nil {
 			e.markConfig(mg, o.unfinished)
 		}
 	case o.phase >= phaseMaintenance:
-		markUnconfigured(mg)
+		status.MarkUnconfigured(mg)
 	}
 	markPhase(mg, o.phase, o.detail)
 	markError(mg, err)
@@ -131,16 +104,16 @@ func (e *external) report(mg *v1alpha1.TalosMachine, err error) {
 
 func markPhase(mg *v1alpha1.TalosMachine, p phase, detail string) {
 	if c, ok := notReady[p]; ok {
-		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, c.reason, cmp.Or(c.message, detail))
+		status.SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, c.reason, cmp.Or(c.message, detail))
 	}
 	if p == phaseUnapprovedDuplicate {
-		markStateUnknown(mg, reasons.DuplicateUUID, detail)
+		status.MarkStateUnknown(mg, reasons.DuplicateUUID, detail)
 	}
 	if p == phaseDiskLost {
 		const see = "The machine was a cluster member and is now in maintenance mode; the Ready condition has the next step"
-		clearKeyFailure(mg)
-		setCondition(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reasons.DiskLost, see)
-		setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.DiskLost, see)
+		status.ClearKeyFailure(mg)
+		status.SetCondition(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reasons.DiskLost, see)
+		status.SetCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.DiskLost, see)
 	}
 }
 
@@ -156,7 +129,7 @@ func waitingPhase(mg *v1alpha1.TalosMachine, f facts.Cluster, d step.Decision) (
 		return phaseMaintenance, ""
 	case rejoin.Lost(f, idOf(mg)):
 		return phaseDiskLost, wait.Message
-	case refused && slices.Contains(etcdStartReasons, r.Refusal.Reason) && install.IsClusterStarting(f):
+	case refused && status.IsClusterStarting(f, r.Refusal):
 		return phaseClusterStarting, ""
 	}
 	return phaseMembershipUnknown, wait.Message
@@ -196,11 +169,11 @@ func markError(mg *v1alpha1.TalosMachine, err error) {
 	switch c, ok := errors.AsType[*conditionError](err); {
 	case !ok:
 	case c.config != "":
-		setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, c.config, conditions.Sentence(c))
+		status.SetCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, c.config, conditions.Sentence(c))
 	default:
-		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, c.Error())
+		status.SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, c.Error())
 		if c.reachable != "" {
-			markStateUnknown(mg, c.reachable, c.Error())
+			status.MarkStateUnknown(mg, c.reachable, c.Error())
 		}
 	}
 }

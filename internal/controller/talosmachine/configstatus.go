@@ -12,6 +12,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/controller/talosmachine/status"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/volume"
@@ -77,7 +78,7 @@ func (e *external) markConfig(mg *v1alpha1.TalosMachine, unfinished bool) {
 	}
 	mg.Status.AtProvider.Config.State = v.state
 	if s != configure.Unknown && !slices.ContainsFunc(e.observed.drift.Config.Volumes, volume.Format.MayFailInNextBoot) {
-		clearKeyFailure(mg)
+		status.ClearKeyFailure(mg)
 	}
 	if unfinished && s == configure.InSync && mg.GetCondition(v1alpha1.TypeConfigApplied).Status == corev1.ConditionFalse {
 		return
@@ -85,11 +86,11 @@ func (e *external) markConfig(mg *v1alpha1.TalosMachine, unfinished bool) {
 	if config, _ := e.observed.Config.Get(); s == configure.InSync && !unfinished {
 		mg.Status.AtProvider.Config.APIServer = machineconfig.APIServerVersion(config.Active)
 	}
-	if v.status == corev1.ConditionTrue && isBeforeFirstBoot(mg) {
-		markNotInstalled(mg)
+	if v.status == corev1.ConditionTrue && status.IsBeforeFirstBoot(mg) {
+		status.MarkNotInstalled(mg)
 		return
 	}
-	setCondition(mg, v1alpha1.TypeConfigApplied, v.status, v.reason, v.message)
+	status.SetCondition(mg, v1alpha1.TypeConfigApplied, v.status, v.reason, v.message)
 }
 
 // unfinishedState returns the state of a machine that has the desired configuration and is not done yet. Other machines wait for it.
@@ -185,7 +186,7 @@ func (v configWorkflow) recordDuration() {
 }
 
 func (v configWorkflow) markNotApplied(reason, message string) {
-	setCondition(v.mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, xpv2.ConditionReason(reason), message)
+	status.SetCondition(v.mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, xpv2.ConditionReason(reason), message)
 }
 
 // clusterWaitReasons are the reasons for which a machine waits although it is ready to be changed.

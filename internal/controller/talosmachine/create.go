@@ -16,6 +16,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/controller/talosmachine/status"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rejoin"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -39,7 +40,7 @@ func (e *external) install(ctx context.Context, mg *v1alpha1.TalosMachine) error
 	}
 	m, exists := f.Machine(idOf(mg))
 	if live, _ := m.Live.Get(); exists && !m.Untouched && !m.Removed && m.Joined == "" && live.Mode != facts.Maintenance {
-		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The machine has left maintenance mode")
+		status.SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The machine has left maintenance mode")
 		e.requeueAfterWait(mg)
 		e.pollIfJoining(mg)
 		return errLeftMaintenance

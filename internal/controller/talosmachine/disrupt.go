@@ -12,6 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/controller/talosmachine/status"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
@@ -29,7 +30,7 @@ type workflow interface {
 func (e *external) run(ctx context.Context, mg *v1alpha1.TalosMachine, w disruption.Work, v workflow) error {
 	o, err := e.runner.Run(ctx, w, v)
 	e.scheduleRequeue(mg, o)
-	setCordonStatus(mg, o)
+	status.SetCordoned(mg, o)
 	mg.Status.AtProvider.BlockedDrain = act.BlockedDrain(o.Cause)
 	markError(mg, err)
 	v.report(o)

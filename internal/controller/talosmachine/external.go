@@ -1,7 +1,7 @@
 // Package talosmachine reconciles TalosMachines: their installation, configuration changes, upgrades and removal. It must never decide
 // whether a machine may be disrupted, and it changes machines only through package act.
 //
-// Observe builds one observation (observe.go) and reports it (the status files). Update and Delete then run one action.
+// Observe builds one observation (observe.go) and reports it (the status files, and package status). Update and Delete then run one action.
 package talosmachine
 
 import (
@@ -19,6 +19,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/controller/talosmachine/status"
 	"github.com/maesh/provider-ichor/internal/controller/talosmachine/watch"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -87,7 +88,7 @@ func (e *external) Create(ctx context.Context, mg *v1alpha1.TalosMachine) (manag
 
 // Update runs the action that Observe has selected.
 func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (_ managed.ExternalUpdate, err error) {
-	defer keepTransitionTimes(mg, e.before)
+	defer status.KeepTransitionTimes(mg, e.before)
 	switch e.observed.action {
 	case noAction:
 	case actionInstall:

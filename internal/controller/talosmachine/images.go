@@ -10,6 +10,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/controller/talosmachine/status"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/kube/conditions"
@@ -21,11 +22,11 @@ func (e *external) pullImages(ctx context.Context, mg *v1alpha1.TalosMachine) er
 	done, err := e.fetchImages(ctx, mg)
 	switch {
 	case err != nil:
-		setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.ImageUnavailable, conditions.Sentence(err))
+		status.SetCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.ImageUnavailable, conditions.Sentence(err))
 	case done:
 		e.requeueSoon(mg)
 	default:
-		setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.Upgrading, "The machine is pulling the images for "+
+		status.SetCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.Upgrading, "The machine is pulling the images for "+
 			"Kubernetes "+e.cluster.DesiredVersions().Kubernetes+". The upgrade starts when all machines have them")
 		e.requeueAfterWait(mg)
 	}
@@ -34,34 +35,34 @@ func (e *external) pullImages(ctx context.Context, mg *v1alpha1.TalosMachine) er
 
 // fetchImages advances the pull of the Kubernetes images, and records its result in the status.
 func (e *external) fetchImages(ctx context.Context, mg *v1alpha1.TalosMachine) (done bool, err error) {
-	version, status := e.cluster.DesiredVersions().Kubernetes, &mg.Status.AtProvider.Config
+	version, config := e.cluster.DesiredVersions().Kubernetes, &mg.Status.AtProvider.Config
 	images := act.Images{For: "Kubernetes " + version, Pods: e.observed.drift.Images.Pods, System: e.observed.drift.Images.System}
 	t := act.Target{ID: idOf(mg), Name: mg.GetName(), UUID: mg.PinnedUUID(), HardwareAddress: mg.PinnedHardwareAddress()}
 	switch done, err = e.actor.FetchImages(ctx, t, e.clients, mg.Spec.ForProvider.Address, images); {
 	case done:
-		status.Images, status.PullFailed = version, ""
+		config.Images, config.PullFailed = version, ""
 	case errors.As(err, new(*act.PullError)):
-		status.PullFailed = version
+		config.PullFailed = version
 	}
 	return done, err
 }
 
 // setInstallerPullStatus records that the installer of a Talos upgrade could not be pulled, until a later step has succeeded.
 func (v configWorkflow) setInstallerPullStatus(o step.Outcome) {
-	switch status := &v.mg.Status.AtProvider.Config; {
+	switch config := &v.mg.Status.AtProvider.Config; {
 	case errors.As(o.Cause, new(*act.PullError)):
-		status.PullFailed = v.config.Upgrade.Image
-	case o.Result == step.Acted && o.Step != step.InstallTalos && status.PullFailed == v.config.Upgrade.Image:
-		status.PullFailed = ""
+		config.PullFailed = v.config.Upgrade.Image
+	case o.Result == step.Acted && o.Step != step.InstallTalos && config.PullFailed == v.config.Upgrade.Image:
+		config.PullFailed = ""
 	}
 }
 
 // retryInstallerPull forgets a failed installer pull after an error in the change that precedes the upgrade. That change may need the new
 // Talos version.
 func (e *external) retryInstallerPull(mg *v1alpha1.TalosMachine) {
-	if status := &mg.Status.AtProvider.Config; !e.observed.drift.Config.IsUpgrade() &&
-		status.PullFailed != e.cluster.DesiredVersions().Kubernetes {
-		status.PullFailed = ""
+	if config := &mg.Status.AtProvider.Config; !e.observed.drift.Config.IsUpgrade() &&
+		config.PullFailed != e.cluster.DesiredVersions().Kubernetes {
+		config.PullFailed = ""
 	}
 }
 

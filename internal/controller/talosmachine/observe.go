@@ -10,6 +10,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/controller/talosmachine/status"
 	"github.com/maesh/provider-ichor/internal/controller/talosmachine/watch"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -106,10 +107,10 @@ func (e *external) observeUnapproved(ctx context.Context, mg *v1alpha1.TalosMach
 	}
 	o, err := e.clients.Look(ctx, mg)
 	if err != nil {
-		markUnreachable(mg, err)
+		status.MarkUnreachable(mg, err)
 		return nil
 	}
-	e.setLiveStatus(mg, o)
+	status.SetLive(mg, e.cluster, o)
 	e.setStorageStatus(ctx, mg, o)
 	if pinned, err := e.pinHardwareAddress(ctx, mg); pinned || err != nil {
 		return err
@@ -138,7 +139,7 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 	}
 	first := identify.Pins(mg).IsFirst(o.Sighting())
 	e.observed.Observation = o
-	e.setLiveStatus(mg, o)
+	status.SetLive(mg, e.cluster, o)
 	e.setStorageStatus(ctx, mg, o)
 	if pinned, err := e.pinHardwareAddress(ctx, mg); pinned || err != nil {
 		return err
@@ -174,7 +175,7 @@ func (e *external) verifyIdentity(ctx context.Context, mg *v1alpha1.TalosMachine
 		return f, fmt.Errorf("cannot survey the cluster: %w", err)
 	}
 	f = e.trackInstall(mg, e.withLiveState(f, mg, e.observed.Live))
-	e.setSurveyStatus(mg, f)
+	status.SetSurveyed(mg, f, e.marker.clock.Now())
 	m, _ := f.Machine(idOf(mg))
 	if mg.PinnedUUID() == "" { // The cached facts may be older than the first observation of this machine.
 		if m.SameMachine, err = e.duplicates(ctx, mg); err != nil {
@@ -216,7 +217,7 @@ func (e *external) cachedFacts(ctx context.Context, mg *v1alpha1.TalosMachine, f
 
 func (e *external) observeUnreachable(ctx context.Context, mg *v1alpha1.TalosMachine, cause error) (err error) {
 	f, _ := e.cache.Cluster(ctx, clusterOf(mg), 0) // The machine's own error matters more.
-	f = withMachine(f, idOf(mg), func(m *facts.Machine) { e.cache.RefreshNode(clusterOf(mg), m, mg) })
+	f = f.WithMachine(idOf(mg), func(m *facts.Machine) { e.cache.RefreshNode(clusterOf(mg), m, mg) })
 	switch expected := e.reportUnreachable(mg, f, cause); {
 	case e.observed.locked: // The change may be the cause. Update keeps the lock, so that no other machine is changed meanwhile.
 		e.observed.drift.Config, err = e.drift.LastChange(mg, e.clients.Drain())
@@ -263,7 +264,7 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 	m, _ := f.Machine(idOf(mg))
 	node, known := m.Node.Get()
 	e.watches.Machines.SetNodeObserved(mg.GetUID(), known)
-	setCordonStatus(mg, step.Outcome{Observed: f})
+	status.SetCordoned(mg, step.Outcome{Observed: f})
 	config := o.drift.Config
 	o.cordoned = mg.Status.AtProvider.Cordoned
 	o.unfinished = o.cordoned || node.Outdated || o.locked || config.Last.IsOpen()

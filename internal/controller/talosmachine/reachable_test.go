@@ -8,9 +8,13 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/controller/talosmachine/status"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 // TestStaleStateIsNotReportedAsCurrent has a machine die and come back. Nobody may read of it meanwhile that it runs, or runs what is
@@ -98,8 +102,8 @@ func (b *bench) showsNow(name, stage string, config v1alpha1.ConfigState) {
 func TestMachineFailsDuringTheConfigurationRead(t *testing.T) {
 	mg := &v1alpha1.TalosMachine{}
 	mg.Status.AtProvider.Config = v1alpha1.MachineConfigObservation{State: v1alpha1.ConfigUnknown, APIServer: "v1.35.4"}
-	setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionUnknown, reasons.ConfigUnknown, "EOF")
-	markStateUnknown(mg, reasons.Unreachable, "connection refused")
+	status.SetCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionUnknown, reasons.ConfigUnknown, "EOF")
+	status.MarkStateUnknown(mg, reasons.Unreachable, "connection refused")
 	if got := mg.Status.AtProvider.Config.APIServer; got != "" {
 		t.Errorf("the status of an unreachable machine shows the API server version %s", got)
 	}
@@ -119,5 +123,21 @@ func (b *bench) showsLastKnown(name string, reason xpv2.ConditionReason, before 
 	).Message; strings.Count(said, "Last known: ") != 1 ||
 		!strings.Contains(said, "Last known: "+before) {
 		b.t.Errorf("%s does not say that it was %q: %s", name, before, said)
+	}
+}
+
+// TestEtcdServiceStateComesFromCache: a look at one machine does not ask for its etcd service, so what the overview knows of it stays.
+func TestEtcdServiceStateComesFromCache(t *testing.T) {
+	before := facts.Live{Stage: "booting", EtcdService: facts.Of("Failed"), EtcdLastEvent: "no space"}
+	f := facts.Cluster{Machines: []facts.Machine{{ID: "uid-cp-4", Live: facts.Of(before)}}}
+	now := facts.Live{Stage: "running", EtcdService: facts.Unknown[string]("the machine was not queried")}
+	mg := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{UID: "uid-cp-4"}}
+	m, _ := (&external{parts: parts{cache: &survey.Cache{}}}).withLiveState(f, mg, now).Machine("uid-cp-4")
+	got, _ := m.Live.Get()
+	if got.Stage != "running" || !facts.Is(got.EtcdService, "Failed") || got.EtcdLastEvent != "no space" {
+		t.Errorf("now(...): got stage %q, and a service in state %+v that says %q", got.Stage, got.EtcdService, got.EtcdLastEvent)
+	}
+	if was, _ := f.Machines[0].Live.Get(); was.Stage != "booting" {
+		t.Error("now(...) changed the facts that others have")
 	}
 }

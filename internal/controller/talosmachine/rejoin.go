@@ -85,7 +85,7 @@ func canUpdateInstall(p xpv2.ManagementPolicies) bool {
 
 // withAnnotations returns the facts with the current joined and rejoin annotations, which may be newer than the cached facts.
 func withAnnotations(f facts.Cluster, mg *v1alpha1.TalosMachine) facts.Cluster {
-	return withMachine(f, idOf(mg), func(m *facts.Machine) {
+	return f.WithMachine(idOf(mg), func(m *facts.Machine) {
 		m.Joined = cmp.Or(strings.ToLower(mg.GetAnnotations()[v1alpha1.AnnotationJoined]), m.Joined)
 		m.Rejoin = strings.ToLower(mg.GetAnnotations()[v1alpha1.AnnotationRejoin])
 	})

@@ -15,19 +15,16 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/decide/deleteguard"
-	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/controller/talosmachine/status"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
-	"github.com/maesh/provider-ichor/internal/decide/install"
 	"github.com/maesh/provider-ichor/internal/decide/removal"
 	"github.com/maesh/provider-ichor/internal/decide/step"
-	"github.com/maesh/provider-ichor/internal/decide/volume"
 	"github.com/maesh/provider-ichor/internal/metrics"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 func (m *marker) markWaiting(mg *v1alpha1.TalosMachine, o step.Outcome) {
-	setCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, xpv2.ConditionReason(o.Reason), o.Message)
+	status.SetCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, xpv2.ConditionReason(o.Reason), o.Message)
 	m.setStep(mg, cmp.Or(string(o.Step), string(o.Reason)), o.Message, o.Irreversible)
 	m.record.Event(mg, event.Normal(eventRemovalWaits, fmt.Sprintf("%s: %s", o.Reason, o.Message)))
 }
@@ -45,7 +42,7 @@ func (m *marker) markRefused(mg *v1alpha1.TalosMachine, o step.Outcome) {
 		message += " If the deletion was a mistake, remove Delete from spec.managementPolicies. Only the object is then deleted, and " +
 			"you can create it again."
 	}
-	setCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, reason, message)
+	status.SetCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, reason, message)
 	m.setStep(mg, string(reason), message, o.Irreversible)
 }
 
@@ -54,14 +51,14 @@ func (m *marker) markActed(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	if !m.isAt(mg, o.Step) {
 		metrics.Removal(name)
 	}
-	setCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, xpv2.ConditionReason(name), o.Message)
+	status.SetCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, xpv2.ConditionReason(name), o.Message)
 	m.setStep(mg, name, o.Message, o.Irreversible)
 	m.record.Event(mg, event.Normal(eventRemoval, o.Message))
 }
 
 // markFailed reports a removal step that failed. Crossplane records the event from the returned error.
 func (m *marker) markFailed(mg *v1alpha1.TalosMachine, o step.Outcome) {
-	setCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, xpv2.ConditionReason(o.Step), o.Message)
+	status.SetCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionFalse, xpv2.ConditionReason(o.Step), o.Message)
 	m.setStep(mg, string(o.Step), o.Message, o.Irreversible)
 }
 
@@ -82,13 +79,13 @@ func (m *marker) overdueMessage(mg *v1alpha1.TalosMachine, s step.Step, limit ti
 func (m *marker) markLeavingEtcd(mg *v1alpha1.TalosMachine) {
 	const message = "The machine is leaving etcd, which takes up to nine minutes. The provider then verifies the result with the " +
 		"other members."
-	setCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, reasons.LeaveEtcd, message)
+	status.SetCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, reasons.LeaveEtcd, message)
 	m.setStep(mg, reasons.LeaveEtcd, message, true)
 }
 
 func (m *marker) markRemoved(mg *v1alpha1.TalosMachine) {
 	const message = "The machine was removed from its cluster"
-	setCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, reasons.Removed, message)
+	status.SetCondition(mg, v1alpha1.TypeRemoval, corev1.ConditionTrue, reasons.Removed, message)
 	m.setStep(mg, reasons.Removed, message, true)
 }
 
@@ -172,51 +169,4 @@ func wasIrreversible(mg *v1alpha1.TalosMachine) bool {
 	was := mg.Status.AtProvider.Removal
 	record, err := mg.RemovalRecord()
 	return (was != nil && was.Irreversible) || (err == nil && record != nil && record.Reset)
-}
-
-// markRemovable reports whether a removal would be allowed now. The allow-delete annotation is checked last, because users want to know
-// whether a removal is safe before they allow it.
-func markRemovable(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) {
-	switch {
-	case !m.Approved:
-		setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.NothingToUndo, "The machine was never approved")
-		return
-	case f.Teardown && f.Rollout.Paused == "":
-		setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Teardown, "The cluster is being torn down")
-		return
-	}
-	if r := deleteguard.CheckRemoval(withMachine(f, m.ID, func(m *facts.Machine) { m.AllowDelete = true }), m.ID); r != nil {
-		setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), removalMessage(f, r))
-		return
-	}
-	if live, _ := m.Live.Get(); live.Mode == facts.Configured {
-		if r := volume.CheckReset(m); r != nil {
-			setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
-			return
-		}
-	}
-	if paused, ok := step.NewTarget(f, m).WaitIfPaused().(step.Wait); ok {
-		setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(paused.Reason), paused.Message)
-		return
-	}
-	if r := deleteguard.CheckDeleteMachine(m); r != nil {
-		setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
-		return
-	}
-	setCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Removable, "All guards would currently allow the removal of this "+
-		"machine")
-}
-
-// etcdStartReasons are the reasons for which the guards refuse a removal while etcd members are starting or joining.
-var etcdStartReasons = []reasons.Reason{
-	reasons.UnknownMembers, reasons.NoLeader, reasons.MembersDisagree, reasons.LearnerPresent, reasons.OtherMemberUnhealthy,
-	reasons.MemberUnmapped,
-}
-
-// removalMessage returns the message of a refusal for the Removable condition. It omits recovery advice while the cluster starts.
-func removalMessage(f facts.Cluster, r *guard.Refusal) string {
-	if slices.Contains(etcdStartReasons, r.Reason) && install.IsClusterStarting(f) {
-		return "The etcd checks cannot pass while the cluster is starting"
-	}
-	return r.Error()
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
@@ -502,28 +501,6 @@ func TestUnknownImage(t *testing.T) {
 			}
 			x.Imageless = false
 			b.passUntil("w-1", func() bool { return len(b.sent()) > 0 })
-		})
-	}
-}
-
-// TestPreviousTalosVersion: what a machine goes back to is what it ran itself, and installed.
-func TestPreviousTalosVersion(t *testing.T) {
-	for name, tc := range map[string]struct {
-		uuid, stage string
-		mode        facts.Mode
-		want        string
-	}{
-		"Upgraded":       {uuid: "a", stage: "running", mode: facts.Configured, want: "v1.13.9"},
-		"AnotherMachine": {uuid: "b", stage: "running", mode: facts.Configured, want: "v1.12.11"},
-		"JustInstalled":  {uuid: "a", stage: "installing", mode: facts.Configured, want: "v1.12.11"},
-		"Blank":          {uuid: "a", stage: "running", mode: facts.Maintenance},
-	} {
-		t.Run(name, func(t *testing.T) {
-			at := &v1alpha1.TalosMachineObservation{UUID: "a", Stage: tc.stage, TalosVersion: "v1.13.9", EarlierTalosVersion: "v1.12.11"}
-			setEarlierVersion(at, facts.Live{Mode: tc.mode, UUID: tc.uuid, TalosVersion: facts.Of("v1.14.1")})
-			if at.EarlierTalosVersion != tc.want {
-				t.Errorf("got %q, want %q", at.EarlierTalosVersion, tc.want)
-			}
 		})
 	}
 }

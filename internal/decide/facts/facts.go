@@ -2,7 +2,10 @@
 // import a package that accesses a clock, a network or a log, so that the same facts always produce the same decision.
 package facts
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // A MachineID is the UID of a TalosMachine. It distinguishes a re-created object from an earlier one with the same name.
 type MachineID string
@@ -494,4 +497,15 @@ func (c Cluster) ApprovedControlPlanes() int {
 		}
 	}
 	return n
+}
+
+// WithMachine returns a copy of the facts with one machine changed. The original is shared and must not be modified.
+func (f Cluster) WithMachine(id MachineID, change func(*Machine)) Cluster {
+	f.Machines = slices.Clone(f.Machines)
+	for i := range f.Machines {
+		if f.Machines[i].ID == id {
+			change(&f.Machines[i])
+		}
+	}
+	return f
 }

@@ -20,6 +20,7 @@ var speakers = []string{
 	"connect",
 	"controller/taloscluster",
 	"controller/talosmachine",
+	"controller/talosmachine/status",
 	"controller/talosoperation",
 	"decide/bootstrap",
 	"decide/configure",

@@ -241,16 +241,25 @@ var layout = map[string]layer{
 	},
 	"internal/controller/talosmachine": {
 		imports: []string{
-			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/talosmachine/watch",
-			"internal/controller/wiring", "internal/decide/configure", "internal/decide/deleteguard", "internal/decide/etcd",
-			"internal/decide/facts", "internal/decide/guard", "internal/decide/identity", "internal/decide/install",
-			"internal/decide/machinepolicy", "internal/decide/rejoin", "internal/decide/removal", "internal/decide/rollout",
-			"internal/decide/step", "internal/decide/upgrade", "internal/decide/volume", "internal/disruption", "internal/eviction",
-			"internal/identify", "internal/imagefactory", "internal/kube/clusterlock", "internal/kube/conditions",
-			"internal/kube/optimistic", "internal/kube/requeue", "internal/kube/shard", "internal/metrics", "internal/spec",
-			"internal/survey", "internal/survey/drift", "internal/talos", "internal/talos/machineconfig",
+			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/talosmachine/status",
+			"internal/controller/talosmachine/watch", "internal/controller/wiring", "internal/decide/configure",
+			"internal/decide/deleteguard", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard",
+			"internal/decide/identity", "internal/decide/install", "internal/decide/machinepolicy", "internal/decide/rejoin",
+			"internal/decide/removal", "internal/decide/rollout", "internal/decide/step", "internal/decide/upgrade",
+			"internal/decide/volume", "internal/disruption", "internal/eviction", "internal/identify", "internal/imagefactory",
+			"internal/kube/clusterlock", "internal/kube/conditions", "internal/kube/optimistic", "internal/kube/requeue",
+			"internal/kube/shard", "internal/metrics", "internal/spec", "internal/survey", "internal/survey/drift", "internal/talos",
+			"internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
+	},
+	"internal/controller/talosmachine/status": {
+		imports: []string{
+			"apis/reasons", "apis/v1alpha1", "internal/decide/deleteguard", "internal/decide/etcd", "internal/decide/facts",
+			"internal/decide/guard", "internal/decide/install", "internal/decide/rejoin", "internal/decide/step", "internal/decide/upgrade",
+			"internal/decide/volume", "internal/identify", "internal/imagefactory", "internal/kube/conditions", "internal/spec",
+			"internal/survey", "internal/survey/drift", "internal/talos",
+		},
 	},
 	"internal/controller/talosmachine/watch": {
 		imports: []string{

@@ -1,9 +1,7 @@
-package talosmachine
+package status
 
 import (
 	"cmp"
-	"context"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,26 +14,27 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/install"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
+	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/imagefactory"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/survey/drift"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// setLiveStatus copies the state that the machine reported into the status.
-func (e *external) setLiveStatus(mg *v1alpha1.TalosMachine, o survey.Observation) {
+// SetLive copies the state that the machine reported into the status.
+func SetLive(mg *v1alpha1.TalosMachine, c *v1alpha1.TalosCluster, o survey.Observation) {
 	at := &mg.Status.AtProvider
 	if strings.HasSuffix(o.Live.UUID, talos.OtherHardware) && meta.GetExternalName(mg) != "" && at.UUID == v1alpha1.PlainUUID(o.Live.UUID) {
-		markReachable(mg, o.Live.Mode) // The UUID in the status would attribute the other machine's boot ID and version to this machine.
+		MarkReachable(mg, o.Live.Mode) // The UUID in the status would attribute the other machine's boot ID and version to this machine.
 		return
 	}
-	e.setImageStatus(mg, o)
+	setImage(mg, c, o)
 	setEarlierVersion(at, o.Live)
 	if r, err := mg.ChangeRecord(); err == nil && upgrade.ReplacedBootEntry(r.TalosVersion(), drift.InstallationOf(r), o.Live) {
 		at.EarlierTalosVersion = ""
 	}
 	// After the first configuration, only the cluster's PKI proves that the addresses are not those of another machine with the same UUID.
-	isOwn := meta.GetExternalName(mg) == "" || (o.Live.Mode == facts.Configured && checkUUID(mg, o.Live.UUID) == nil)
+	isOwn := meta.GetExternalName(mg) == "" || (o.Live.Mode == facts.Configured && identify.Pins(mg).Check(o.Sighting()) == nil)
 	if addresses, ok := o.HardwareAddresses.Get(); ok && isOwn {
 		at.HardwareAddresses = addresses
 	}
@@ -50,7 +49,7 @@ func (e *external) setLiveStatus(mg *v1alpha1.TalosMachine, o survey.Observation
 	if v, ok := o.Image.Get(); ok {
 		at.Schematic, at.Extensions = v.Schematic, imagefactory.ExtensionsIn(v.Definition)
 	}
-	markReachable(mg, o.Live.Mode)
+	MarkReachable(mg, o.Live.Mode)
 }
 
 // setEarlierVersion records the previously running Talos version, which is the target of a rollback. A machine in maintenance mode has
@@ -66,11 +65,11 @@ func setEarlierVersion(at *v1alpha1.TalosMachineObservation, l facts.Live) {
 	}
 }
 
-// setSurveyStatus copies the surveyed facts about this machine into the status.
-func (e *external) setSurveyStatus(mg *v1alpha1.TalosMachine, f facts.Cluster) {
-	f = withMachine(f, idOf(mg), func(m *facts.Machine) { survey.SetSpecFacts(m, mg) }) // The cached facts may predate the latest spec change.
+// SetSurveyed copies the surveyed facts about this machine into the status.
+func SetSurveyed(mg *v1alpha1.TalosMachine, f facts.Cluster, now time.Time) {
+	f = f.WithMachine(idOf(mg), func(m *facts.Machine) { survey.SetSpecFacts(m, mg) }) // The cached facts may predate the latest spec change.
 	m, ok := f.Machine(idOf(mg))
-	if e.setNodeNotReadySince(mg, m); !ok {
+	if SetNodeNotReadySince(mg, m, now); !ok {
 		return
 	}
 	at := &mg.Status.AtProvider
@@ -94,34 +93,22 @@ func (e *external) setSurveyStatus(mg *v1alpha1.TalosMachine, f facts.Cluster) {
 	}
 	at.NodeName = cmp.Or(reported, n.Name, at.NodeName)
 	if m.Role == facts.ControlPlane {
-		setEtcdStatus(mg, m, f, e.marker.clock.Now())
+		setEtcdStatus(mg, m, f, now)
 	}
 	if !meta.WasDeleted(mg) {
-		markRemovable(mg, f, m)
+		MarkRemovable(mg, f, m)
 	}
 }
 
-// setNodeNotReadySince records since when the Node of a cluster member is known to be NotReady or missing.
-func (e *external) setNodeNotReadySince(mg *v1alpha1.TalosMachine, m facts.Machine) {
+// SetNodeNotReadySince records since when the Node of a cluster member is known to be NotReady or missing.
+func SetNodeNotReadySince(mg *v1alpha1.TalosMachine, m facts.Machine, now time.Time) {
 	at := &mg.Status.AtProvider
 	node, known := m.Node.Get()
 	switch hasJoined := m.Joined != "" || mg.GetAnnotations()[v1alpha1.AnnotationJoined] != ""; {
 	case !hasJoined || !known || node.Ready:
 		at.NodeNotReadySince = nil
 	case at.NodeNotReadySince == nil:
-		now := metav1.NewTime(e.marker.clock.Now().Truncate(time.Second))
-		at.NodeNotReadySince = &now
-	}
-}
-
-// setReplacedStatus updates the status of a machine whose address belongs to a different machine. Only the state of its Node and the
-// removal checks still apply to it.
-func (e *external) setReplacedStatus(ctx context.Context, mg *v1alpha1.TalosMachine) {
-	f, _ := e.cache.Cluster(ctx, clusterOf(mg), 0) // The identity mismatch matters more.
-	f = withMachine(e.withLiveState(f, mg, e.observed.Live), idOf(mg), func(m *facts.Machine) { survey.SetSpecFacts(m, mg) })
-	m, ok := f.Machine(idOf(mg))
-	if e.setNodeNotReadySince(mg, m); ok {
-		markRemovable(mg, f, m)
+		at.NodeNotReadySince = new(metav1.NewTime(now.Truncate(time.Second)))
 	}
 }
 
@@ -177,36 +164,9 @@ func etcdOf(m facts.Machine, f facts.Cluster) *v1alpha1.MachineEtcdObservation {
 	return o
 }
 
-// withLiveState returns the facts with the current state of the machine and its Node, because the cached survey is older and does not
-// query workers. The state and message of the etcd service, and the Node name of a control plane, are available only from the cached
-// survey.
-func (e *external) withLiveState(f facts.Cluster, mg *v1alpha1.TalosMachine, live facts.Live) facts.Cluster {
-	return withMachine(f, idOf(mg), func(m *facts.Machine) {
-		if before, ok := m.Live.Get(); ok {
-			live.EtcdService, live.EtcdLastEvent, live.EtcdData = before.EtcdService, before.EtcdLastEvent, before.EtcdData
-			if !live.Nodename.IsKnown() {
-				live.Nodename = before.Nodename
-			}
-		}
-		m.Live = facts.Of(live)
-		e.cache.RefreshNode(clusterOf(mg), m, mg)
-	})
-}
-
-// withMachine returns a copy of the facts with one machine changed. The original is shared and must not be modified.
-func withMachine(f facts.Cluster, id facts.MachineID, change func(*facts.Machine)) facts.Cluster {
-	f.Machines = slices.Clone(f.Machines)
-	for i := range f.Machines {
-		if f.Machines[i].ID == id {
-			change(&f.Machines[i])
-		}
-	}
-	return f
-}
-
-// setCordonStatus records whether the provider has cordoned the Node. The finalizer needs this if the machine is orphaned while the
+// SetCordoned records whether the provider has cordoned the Node. The finalizer needs this if the machine is orphaned while the
 // Kubernetes API of its cluster is unreachable.
-func setCordonStatus(mg *v1alpha1.TalosMachine, o step.Outcome) {
+func SetCordoned(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	m, ok := o.Observed.Machine(idOf(mg))
 	if node, known := m.Node.Get(); ok && known {
 		mg.Status.AtProvider.Cordoned = node.OwnCordon

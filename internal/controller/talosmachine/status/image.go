@@ -1,4 +1,4 @@
-package talosmachine
+package status
 
 import (
 	"fmt"
@@ -10,16 +10,16 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// setImageStatus records the running image. A member whose status has a Talos version but no image was last managed by an earlier
+// setImage records the running image. A member whose status has a Talos version but no image was last managed by an earlier
 // release, so the call must precede the update of that version.
-func (e *external) setImageStatus(mg *v1alpha1.TalosMachine, o survey.Observation) {
+func setImage(mg *v1alpha1.TalosMachine, c *v1alpha1.TalosCluster, o survey.Observation) {
 	at := &mg.Status.AtProvider
 	if at.Image == nil {
 		if at.Image = (&v1alpha1.ImageObservation{}); at.TalosVersion != "" && o.Live.Mode == facts.Configured {
-			at.Image.Deferral = spec.Deferral(e.cluster)
+			at.Image.Deferral = spec.Deferral(c)
 		}
 	}
-	if at.Image.Deferral != spec.Deferral(e.cluster) {
+	if at.Image.Deferral != spec.Deferral(c) {
 		at.Image.Deferral = ""
 	}
 	image, known := o.Image.Get()

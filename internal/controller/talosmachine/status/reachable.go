@@ -1,7 +1,6 @@
-package talosmachine
+package status
 
 import (
-	"errors"
 	"fmt"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -14,17 +13,18 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-func markReachable(mg *v1alpha1.TalosMachine, mode facts.Mode) {
+// MarkReachable reports a machine that has responded.
+func MarkReachable(mg *v1alpha1.TalosMachine, mode facts.Mode) {
 	if mode == facts.Maintenance {
-		setCondition(mg, v1alpha1.TypeReachable, corev1.ConditionTrue, reasons.Maintenance, "The machine is reachable in maintenance mode")
+		SetCondition(mg, v1alpha1.TypeReachable, corev1.ConditionTrue, reasons.Maintenance, "The machine is reachable in maintenance mode")
 		return
 	}
-	setCondition(mg, v1alpha1.TypeReachable, corev1.ConditionTrue, reasons.Answering, "The machine is reachable with the credentials of its "+
+	SetCondition(mg, v1alpha1.TypeReachable, corev1.ConditionTrue, reasons.Answering, "The machine is reachable with the credentials of its "+
 		"cluster")
 }
 
-// markUnreachable reports a connection error in the Reachable condition.
-func markUnreachable(mg *v1alpha1.TalosMachine, err error) {
+// MarkUnreachable reports a connection error in the Reachable condition.
+func MarkUnreachable(mg *v1alpha1.TalosMachine, err error) {
 	classes := map[talos.Class]xpv2.ConditionReason{
 		talos.WrongCluster:        reasons.ForeignCluster,
 		talos.CertificateRequired: reasons.ForeignCluster,
@@ -35,7 +35,7 @@ func markUnreachable(mg *v1alpha1.TalosMachine, err error) {
 	if !ok {
 		reason = reasons.Unreachable
 	}
-	markStateUnknown(mg, reason, conditions.Sentence(err)+unreachableAdvice[reason])
+	MarkStateUnknown(mg, reason, conditions.Sentence(err)+unreachableAdvice[reason])
 }
 
 // unreachableAdvice holds the next step for a machine that responds but fails authentication.
@@ -48,10 +48,10 @@ var unreachableAdvice = map[xpv2.ConditionReason]string{
 	reasons.ClockSkew: ". The clocks of the machine and the provider differ. Set the incorrect clock to the current time",
 }
 
-// markStateUnknown sets Reachable to false and marks the previously observed state as last known. The UUID, the Node name and similar
+// MarkStateUnknown sets Reachable to false and marks the previously observed state as last known. The UUID, the Node name and similar
 // fields remain, because they identify the machine and do not describe its state.
-func markStateUnknown(mg *v1alpha1.TalosMachine, reason xpv2.ConditionReason, message string) {
-	setCondition(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reason, message)
+func MarkStateUnknown(mg *v1alpha1.TalosMachine, reason xpv2.ConditionReason, message string) {
+	SetCondition(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reason, message)
 	at := &mg.Status.AtProvider
 	at.Stage = v1alpha1.StageUnknown
 	was := mg.GetCondition(v1alpha1.TypeConfigApplied)
@@ -60,34 +60,15 @@ func markStateUnknown(mg *v1alpha1.TalosMachine, reason xpv2.ConditionReason, me
 		return
 	}
 	at.Config = v1alpha1.MachineConfigObservation{State: v1alpha1.ConfigUnknown}
-	setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionUnknown, reasons.LastKnown,
+	SetCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionUnknown, reasons.LastKnown,
 		fmt.Sprintf("The machine is unreachable or cannot be identified; see the Reachable condition. Last known: %s: %s",
 			was.Reason, was.Message))
 }
 
-// setTargetStatus updates the status from the survey of a removal, which has queried the machine directly.
-func (e *external) setTargetStatus(mg *v1alpha1.TalosMachine, f facts.Cluster) {
-	e.setSurveyStatus(mg, f)
-	m, _ := f.Machine(idOf(mg))
-	live, reachable := m.Live.Get()
-	switch mismatch := checkUUID(mg, live.UUID); {
-	case !reachable && mg.GetCondition(v1alpha1.TypeReachable).Status == corev1.ConditionFalse:
-		mg.Status.AtProvider.Stage = v1alpha1.StageUnknown // Reachable already reports the cause, with a more specific reason.
-	case !reachable:
-		markStateUnknown(mg, reasons.Unreachable, conditions.Sentence(errors.New(m.Live.Why())))
-	case mismatch != nil:
-		markStateUnknown(mg, reasons.IdentityMismatch, mismatch.Error())
-	default:
-		markReachable(mg, live.Mode)
-		if live.Mode == facts.Maintenance {
-			markUnconfigured(mg)
-		}
-	}
-}
-
-func markUnconfigured(mg *v1alpha1.TalosMachine) {
-	clearKeyFailure(mg)
-	setCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.NotApplied, "The machine is in maintenance mode and has no "+
+// MarkUnconfigured reports a machine in maintenance mode.
+func MarkUnconfigured(mg *v1alpha1.TalosMachine) {
+	ClearKeyFailure(mg)
+	SetCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.NotApplied, "The machine is in maintenance mode and has no "+
 		"configuration")
 	mg.Status.AtProvider.Config = v1alpha1.MachineConfigObservation{}
 }

@@ -1,4 +1,4 @@
-package talosmachine
+package status
 
 import (
 	"cmp"
@@ -7,7 +7,6 @@ import (
 	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -98,7 +97,7 @@ func TestReadyConditionWithStaleEtcdData(t *testing.T) {
 				if f.Machines[1].Role == facts.ControlPlane {
 					setEtcdStatus(mg, f.Machines[1], f, now)
 				}
-				markReady(mg, survey.Observation{Live: live}, f)
+				MarkReady(mg, survey.Observation{Live: live}, f)
 				now = now.Add(tc.later)
 			}
 			said := mg.GetCondition(xpv2.TypeReady).Message
@@ -164,27 +163,11 @@ func TestReadyConditionWithFailedEtcd(t *testing.T) {
 			mg.SetUID("uid-cp-4")
 			m := facts.Machine{ID: "uid-cp-4", Name: "cp-4", Role: cmp.Or(tc.role, facts.ControlPlane), Approved: true, Live: facts.Of(tc.live)}
 			o := survey.Observation{Live: tc.live, Unmet: []string{"services: etcd not running"}}
-			markReady(mg, o, facts.Cluster{Bootstrapped: tc.begun, Machines: []facts.Machine{m}})
+			MarkReady(mg, o, facts.Cluster{Bootstrapped: tc.begun, Machines: []facts.Machine{m}})
 			if got := mg.GetCondition(xpv2.TypeReady).Message; got != tc.want {
 				t.Errorf("\n%s\nReady: got  %q\nwant %q", tc.reason, got, tc.want)
 			}
 		})
-	}
-}
-
-// TestEtcdServiceStateComesFromCache: a look at one machine does not ask for its etcd service, so what the overview knows of it stays.
-func TestEtcdServiceStateComesFromCache(t *testing.T) {
-	before := facts.Live{Stage: "booting", EtcdService: facts.Of("Failed"), EtcdLastEvent: "no space"}
-	f := facts.Cluster{Machines: []facts.Machine{{ID: "uid-cp-4", Live: facts.Of(before)}}}
-	now := facts.Live{Stage: "running", EtcdService: facts.Unknown[string]("the machine was not queried")}
-	mg := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{UID: "uid-cp-4"}}
-	m, _ := (&external{parts: parts{cache: &survey.Cache{}}}).withLiveState(f, mg, now).Machine("uid-cp-4")
-	got, _ := m.Live.Get()
-	if got.Stage != "running" || !facts.Is(got.EtcdService, "Failed") || got.EtcdLastEvent != "no space" {
-		t.Errorf("now(...): got stage %q, and a service in state %+v that says %q", got.Stage, got.EtcdService, got.EtcdLastEvent)
-	}
-	if was, _ := f.Machines[0].Live.Get(); was.Stage != "booting" {
-		t.Error("now(...) changed the facts that others have")
 	}
 }
 
@@ -209,7 +192,7 @@ func TestReadyAfterBootstrap(t *testing.T) {
 				Mode: facts.Configured, UUID: "uuid", Stage: "booting", BootID: facts.Of(tc.boot), Member: tc.member,
 				EtcdService: facts.Of("Preparing"), EtcdData: facts.Of(false),
 			}
-			markReady(mg, survey.Observation{Live: live}, facts.Cluster{
+			MarkReady(mg, survey.Observation{Live: live}, facts.Cluster{
 				Bootstrapped:  "uuid",
 				BootstrapBoot: "boot-1",
 				Restoring:     tc.restoring,

@@ -1,4 +1,4 @@
-package talosmachine
+package status
 
 import (
 	"cmp"
@@ -20,37 +20,37 @@ import (
 // stageRunning is the only stage in which the readiness that Talos reports is meaningful.
 const stageRunning = "running"
 
-// markReady reports whether the machine is a working member of its cluster. Talos readiness covers services, static pods, etcd and the
+// MarkReady reports whether the machine is a working member of its cluster. Talos readiness covers services, static pods, etcd and the
 // Node, but does not detect that two machines share one Node.
-func markReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster) {
+func MarkReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster) {
 	live := o.Live
 	m, _ := f.Machine(idOf(mg))
 	problem := etcdProblem(mg, f, m)
 	if member := mg.Status.AtProvider.Etcd; member != nil {
 		member.Blocked = problem != "" && !live.Ready
 	}
-	switch report := installReport(mg, f); {
+	switch report := InstallReport(mg, f); {
 	case report.Phase != "" && problem == "" && (live.Stage != stageRunning || !live.Ready):
-		markInstall(mg, report, unmetDetail(o))
+		MarkInstall(mg, report, unmetDetail(o))
 	case live.Stage == "booting" || live.Stage == "installing":
-		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, fmt.Sprintf("The machine is in stage %q", live.Stage)+problem)
+		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, fmt.Sprintf("The machine is in stage %q", live.Stage)+problem)
 	case live.Stage != stageRunning:
-		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, fmt.Sprintf("The machine is in stage %q", live.Stage))
+		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, fmt.Sprintf("The machine is in stage %q", live.Stage))
 	case !live.Ready && f.Bootstrapped == "":
-		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The machine is waiting for the cluster to be bootstrapped")
+		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The machine is waiting for the cluster to be bootstrapped")
 	case !live.Ready:
-		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable,
+		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable,
 			"Talos reports that the machine is not ready: "+strings.Join(o.Unmet, "; ")+problem)
 	case etcd.HasOldData(f, m):
-		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.EtcdSplit,
+		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.EtcdSplit,
 			"The etcd member of the machine has data from before the last restore, as described in the conditions of the TalosCluster")
 	case len(m.SameNodename) > 0:
-		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, guard.NodeUnknown(m))
+		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, guard.NodeUnknown(m))
 	case isWorkerAwaitingImage(m):
-		setCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Upgrading, "The Node gets no workloads, because the machine has "+
+		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Upgrading, "The Node gets no workloads, because the machine has "+
 			"joined with another Talos image than the desired one. Resumes automatically after the upgrade that ConfigApplied describes")
 	default:
-		setCondition(mg, xpv2.TypeReady, corev1.ConditionTrue, xpv2.ReasonAvailable, "")
+		SetCondition(mg, xpv2.TypeReady, corev1.ConditionTrue, xpv2.ReasonAvailable, "")
 	}
 	addVolumeErrors(mg)
 }
@@ -121,4 +121,19 @@ func removedMemberMessage(mg *v1alpha1.TalosMachine) string {
 		"or it failed to join. Delete this TalosMachine with the annotation %s: \"true\", which resets the machine, and create it "+
 		"again. Or reset the machine manually (talosctl reset --graceful=false --reboot --system-labels-to-wipe=STATE,EPHEMERAL), and "+
 		"set the annotation ichor.maesh.dev/rejoin to the value that the Ready condition then shows", v1alpha1.AnnotationAllowDelete)
+}
+
+// addVolumeErrors appends the errors of the volumes to the Ready condition. Talos reports a machine as ready even if a user volume fails.
+func addVolumeErrors(mg *v1alpha1.TalosMachine) {
+	ready := mg.GetCondition(xpv2.TypeReady)
+	sentences := []string{strings.TrimSuffix(ready.Message, ".")}
+	for _, v := range mg.Status.AtProvider.Volumes {
+		const maxShown = 3
+		if v.Error != "" && len(sentences) <= maxShown {
+			sentences = append(sentences, fmt.Sprintf("Volume %s reports: %s", v.Name, strings.TrimSuffix(v.Error, ".")))
+		}
+	}
+	if len(sentences) > 1 {
+		SetCondition(mg, xpv2.TypeReady, ready.Status, ready.Reason, strings.TrimPrefix(strings.Join(sentences, ". "), ". "))
+	}
 }

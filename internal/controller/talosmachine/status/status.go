@@ -1,0 +1,44 @@
+// Package status writes observations of a machine into the status and the conditions of its TalosMachine. It must never call an API, or
+// decide whether a machine may be changed.
+package status
+
+import (
+	"slices"
+
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/kube/conditions"
+)
+
+// SetCondition sets a condition at the current generation.
+func SetCondition(mg *v1alpha1.TalosMachine, t xpv2.ConditionType, s corev1.ConditionStatus, r xpv2.ConditionReason, message string) {
+	if mg.GetCondition(t).Reason == reasons.LastKeyFailed && r != reasons.LastKeyFailed {
+		return // Operations depend on this reason, so a failed read must not replace it. See ClearKeyFailure.
+	}
+	mg.SetConditions(conditions.Stamp(conditions.New(t, s, r, message), mg, metav1.Now().Time))
+}
+
+// ClearKeyFailure lets SetCondition replace the reason LastKeyFailed. Call it only if the machine shows that the failure has ended.
+func ClearKeyFailure(mg *v1alpha1.TalosMachine) {
+	if c := mg.GetCondition(v1alpha1.TypeConfigApplied); c.Reason == reasons.LastKeyFailed {
+		c.Reason, c.Message = reasons.Verifying, "The volume STATE opens with its keys"
+		mg.SetConditions(c)
+	}
+}
+
+// KeepTransitionTimes restores the transition time of unchanged conditions. Observe reports drift and Update then reports the wait. If
+// that counted as a transition, every reconcile would write thousands of waiting machines and lose the start time of the wait.
+func KeepTransitionTimes(mg *v1alpha1.TalosMachine, before []xpv2.Condition) {
+	for i, c := range mg.Status.Conditions {
+		if same := slices.IndexFunc(before, c.Equal); same >= 0 {
+			mg.Status.Conditions[i].LastTransitionTime = before[same].LastTransitionTime
+		}
+	}
+}
+
+func idOf(mg *v1alpha1.TalosMachine) facts.MachineID { return facts.MachineID(mg.GetUID()) }
