@@ -1,16 +1,18 @@
 package machineclass
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
-	"sync"
 
 	"github.com/google/cel-go/cel"
 	"github.com/google/cel-go/common/ast"
-	"github.com/google/cel-go/ext"
 	"google.golang.org/protobuf/types/known/structpb"
 	"k8s.io/utils/lru"
+
+	"github.com/maesh/provider-ichor/internal/sandbox"
 )
 
 // Names of the CEL variables.
@@ -23,65 +25,31 @@ const (
 	varObject        = "object"
 )
 
-// maxCost limits one evaluation, as in Kubernetes validation rules.
-const maxCost = 1_000_000
-
-// A scope is the set of variables that an expression can use.
-type scope struct{ env func() (*cel.Env, error) }
-
 var (
-	vmScope       = newScope(varCluster, varParams, varMachine)
-	endpointScope = newScope(varCluster, varParams, varControlPlanes)
-	urlScope      = newScope(varCluster, varParams, varResources)
-	objectScope   = newScope(varObject)
+	vmScope       = sandbox.NewEnv(varCluster, varParams, varMachine)
+	endpointScope = sandbox.NewEnv(varCluster, varParams, varControlPlanes)
+	urlScope      = sandbox.NewEnv(varCluster, varParams, varResources)
+	objectScope   = sandbox.NewEnv(varObject)
 )
-
-func newScope(variables ...string) *scope {
-	return &scope{env: sync.OnceValues(func() (*cel.Env, error) {
-		options := []cel.EnvOption{cel.OptionalTypes(), ext.Strings(), ext.Lists(), ext.Encoders()}
-		for _, name := range variables {
-			options = append(options, cel.Variable(name, cel.DynType))
-		}
-
-		return cel.NewEnv(options...)
-	})}
-}
 
 // programs caches compiled expressions, because each reconcile evaluates the same ones for every VM.
 var programs = lru.New(1024)
 
-func compile(expression string, s *scope) (cel.Program, error) {
-	key := struct {
-		expression string
-		scope      *scope
-	}{expression, s}
-	if cached, ok := programs.Get(key); ok {
-		if program, ok := cached.(cel.Program); ok {
-			return program, nil
-		}
+func compile(expression string, s *sandbox.Env) (*sandbox.Program, error) {
+	key := [2]any{expression, s}
+	if cached, _ := programs.Get(key); cached != nil {
+		return cached.(*sandbox.Program), nil //nolint:forcetypeassert // The cache holds only programs.
 	}
-
-	env, err := s.env()
-	if err != nil {
-		return nil, err
-	}
-
-	checked, issues := env.Compile(expression)
-	if issues.Err() != nil {
-		return nil, fmt.Errorf("%q is not a valid CEL expression: %s", expression, issues.Errors()[0].Message)
-	}
-
-	if s != objectScope && iteratesOverMap(checked) {
+	program, err := s.Compile(expression)
+	switch syntax, isSyntax := errors.AsType[*sandbox.SyntaxError](err); {
+	case isSyntax:
+		return nil, fmt.Errorf("%q is not a valid CEL expression: %s", expression, syntax.Issues.Errors()[0].Message)
+	case err != nil:
+		return nil, fmt.Errorf("cannot compile %q: %w", expression, err)
+	case s != objectScope && iteratesOverMap(program.Ast):
 		return nil, fmt.Errorf("%q iterates over a map, whose order changes between evaluations. Iterate over a list of its keys", expression)
 	}
-
-	program, err := env.Program(checked, cel.CostLimit(maxCost))
-	if err != nil {
-		return nil, fmt.Errorf("cannot compile %q: %w", expression, err)
-	}
-
 	programs.Add(key, program)
-
 	return program, nil
 }
 
@@ -98,13 +66,15 @@ func iteratesOverMap(checked *cel.Ast) bool {
 }
 
 // evaluate returns the result of an expression as a JSON value.
-func evaluate(expression string, s *scope, variables map[string]any) (any, error) {
+//
+//nolint:contextcheck // The sandbox limits the time.
+func evaluate(expression string, s *sandbox.Env, variables map[string]any) (any, error) {
 	program, err := compile(expression, s)
 	if err != nil {
 		return nil, err
 	}
 
-	result, _, err := program.Eval(variables)
+	result, err := program.Eval(context.Background(), variables)
 	if err != nil {
 		return nil, fmt.Errorf("%q has no result: %w", expression, err)
 	}
@@ -118,7 +88,7 @@ func evaluate(expression string, s *scope, variables map[string]any) (any, error
 }
 
 // evaluateAs is evaluate for an expression that must return a given type.
-func evaluateAs[T string | bool](expression string, s *scope, variables map[string]any) (T, error) {
+func evaluateAs[T string | bool](expression string, s *sandbox.Env, variables map[string]any) (T, error) {
 	var zero T
 
 	value, err := evaluate(expression, s, variables)

@@ -11,10 +11,12 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/maesh/provider-ichor/internal/sandbox"
 )
 
 // render decodes a template and replaces the expressions in its string values. Results are not scanned for further expressions.
-func render(template runtime.RawExtension, s *scope, variables map[string]any) (map[string]any, error) {
+func render(template runtime.RawExtension, s *sandbox.Env, variables map[string]any) (map[string]any, error) {
 	object, err := decodeTemplate(template)
 	if err != nil {
 		return nil, err

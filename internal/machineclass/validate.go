@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/sandbox"
 )
 
 // maxTemplate limits the size of a template. Each VM has two copies of it: its spec, and the record in its annotation.
@@ -78,7 +79,7 @@ func validateParameter(p v1alpha1.ClassParameter) error {
 	return nil
 }
 
-func validateTemplate(template runtime.RawExtension, s *scope, declared []v1alpha1.ClassParameter) error {
+func validateTemplate(template runtime.RawExtension, s *sandbox.Env, declared []v1alpha1.ClassParameter) error {
 	if len(template.Raw) > maxTemplate {
 		return fmt.Errorf("it is larger than %d KiB", maxTemplate>>10)
 	}
@@ -96,23 +97,17 @@ func validateTemplate(template runtime.RawExtension, s *scope, declared []v1alph
 }
 
 // validateExpression compiles an expression, and checks the fields that it selects from the variables with known fields.
-func validateExpression(expression string, s *scope, declared []v1alpha1.ClassParameter) error {
-	if _, err := compile(expression, s); err != nil {
+func validateExpression(expression string, s *sandbox.Env, declared []v1alpha1.ClassParameter) error {
+	program, err := compile(expression, s)
+	if err != nil {
 		return err
 	}
-
 	fields := map[string][]string{varMachine: {"name", "role", "pool"}, varCluster: {"name", "namespace"}, varParams: {}}
 	for _, p := range declared {
 		fields[varParams] = append(fields[varParams], p.Name)
 	}
 
-	env, err := s.env()
-	if err != nil {
-		return err
-	}
-
-	parsed, _ := env.Parse(expression) // It has compiled, so it is valid.
-	for _, e := range ast.MatchDescendants(ast.NavigateAST(parsed.NativeRep()), ast.KindMatcher(ast.SelectKind)) {
+	for _, e := range ast.MatchDescendants(ast.NavigateAST(program.Ast.NativeRep()), ast.KindMatcher(ast.SelectKind)) {
 		variable, field := e.AsSelect().Operand().AsIdent(), e.AsSelect().FieldName()
 		if known, checked := fields[variable]; checked && !slices.Contains(known, field) {
 			return fmt.Errorf("%s.%s does not exist (available: %s)", variable, field, cmp.Or(strings.Join(known, ", "), "none"))

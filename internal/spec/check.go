@@ -2,48 +2,38 @@ package spec
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"sync"
 
 	"github.com/google/cel-go/cel"
-	"github.com/google/cel-go/ext"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/sandbox"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // checkEnv is the CEL environment for rollout check expressions.
-var checkEnv = sync.OnceValues(func() (*cel.Env, error) {
-	return cel.NewEnv(cel.Variable("object", cel.DynType), cel.OptionalTypes(), ext.Strings(), ext.Lists(), ext.Sets())
-})
+var checkEnv = sandbox.NewEnv("object")
 
-// compile returns a program that charges its function calls to the budget.
-func compile(c v1alpha1.RolloutCheck, b *budget) (cel.Program, error) {
-	env, err := checkEnv()
-	if err != nil {
+func compile(c v1alpha1.RolloutCheck) (*sandbox.Program, error) {
+	program, err := checkEnv.Compile(c.Expression)
+	switch {
+	case errors.As(err, new(*sandbox.SyntaxError)):
+		return nil, fmt.Errorf("it must be a boolean CEL expression, such as object.status.ceph.health == 'HEALTH_OK': %w", err)
+	case err != nil:
 		return nil, err
 	}
-	ast, issues := env.Parse(c.Expression)
-	if issues.Err() == nil {
-		if err := checkMapLiterals(ast); err != nil {
-			return nil, err
-		}
-		ast, issues = env.Check(ast)
-	}
-	if issues.Err() != nil {
-		return nil, fmt.Errorf("it must be a boolean CEL expression, such as object.status.ceph.health == 'HEALTH_OK': %w", issues.Err())
-	}
-	if t := ast.OutputType(); !t.IsExactType(cel.BoolType) && !t.IsExactType(cel.DynType) {
+	if t := program.Ast.OutputType(); !t.IsExactType(cel.BoolType) && !t.IsExactType(cel.DynType) {
 		return nil, fmt.Errorf("it must evaluate to a boolean, but its type is %s", t)
 	}
-	return env.Program(ast, cel.CustomDecoratorV2(b.decorator(env)), cel.CostLimit(maxCheckCost), cel.InterruptCheckFrequency(100))
+	return program, nil
 }
 
 // CheckExpressions returns a *machineconfig.FieldError for the first rollout check with an invalid expression.
 func CheckExpressions(checks []v1alpha1.RolloutCheck) error {
 	for i, c := range checks {
-		if _, err := compile(c, &budget{}); err != nil {
+		if _, err := compile(c); err != nil {
 			return &machineconfig.FieldError{Field: fmt.Sprintf("rollout.checks[%d].expression", i), Value: c.Expression, Problem: err.Error()}
 		}
 	}
@@ -53,8 +43,7 @@ func CheckExpressions(checks []v1alpha1.RolloutCheck) error {
 // EvaluateCheck evaluates a rollout check on the objects that it selects. It returns why the check fails, or an empty string. A check
 // that selects no objects fails.
 func EvaluateCheck(ctx context.Context, c v1alpha1.RolloutCheck, objects []unstructured.Unstructured) string {
-	b := &budget{}
-	program, err := compile(c, b)
+	program, err := compile(c)
 	if err != nil {
 		return fmt.Sprintf("expression %q is invalid: %v", c.Expression, err)
 	}
@@ -63,7 +52,7 @@ func EvaluateCheck(ctx context.Context, c v1alpha1.RolloutCheck, objects []unstr
 	}
 	for _, o := range objects {
 		name := nameOf(c, o.GetNamespace(), o.GetName())
-		switch holds, err := b.evaluate(ctx, program, o.Object); {
+		switch holds, err := program.Eval(ctx, map[string]any{"object": o.Object}); {
 		case err != nil:
 			return fmt.Sprintf("cannot evaluate %q on %s: %v", c.Expression, name, err)
 		case holds.Value() != true:

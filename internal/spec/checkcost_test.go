@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/google/cel-go/cel"
+	"github.com/google/cel-go/ext"
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
@@ -96,9 +97,9 @@ func FuzzCheck(f *testing.F) {
 		if CheckExpressions([]v1alpha1.RolloutCheck{c}) != nil || strings.Contains(why, "cost limit") {
 			return
 		}
-		env, _ := checkEnv()
+		env, _ := cel.NewEnv(cel.Variable("object", cel.DynType), cel.OptionalTypes(), ext.Strings(), ext.Lists(), ext.Sets(), ext.Encoders())
 		ast, _ := env.Compile(c.Expression)
-		program, err := env.Program(ast, cel.CostLimit(maxCheckCost))
+		program, err := env.Program(ast, cel.CostLimit(1_000_000))
 		if err != nil {
 			t.Fatal(err)
 		}

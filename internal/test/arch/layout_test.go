@@ -153,8 +153,8 @@ var layout = map[string]layer{
 	"internal/compat":   {never: both(noKubernetes, both(noTalosAPI, noGRPC))},
 	"internal/spec": {
 		imports: []string{
-			"apis/topology/v1alpha1", "internal/compat", "internal/decide/installer", "internal/decide/rules",
-			"apis/v1alpha1", "internal/decide/step", "internal/imagefactory", "internal/schedule", "internal/talos/address",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/decide/installer", "internal/decide/rules",
+			"internal/decide/step", "internal/imagefactory", "internal/sandbox", "internal/schedule", "internal/talos/address",
 			"internal/talos/machineconfig",
 		},
 		never: both(noTalosAPI, noReconcile),
@@ -422,9 +422,15 @@ var layout = map[string]layer{
 		imports: []string{"apis/v1alpha1", "internal/decide/approval", "internal/decide/identity", "internal/talos/address"},
 		never:   both(noTalosAPI, noReconcile),
 	},
-	"internal/machineclass": {
-		imports: []string{"apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/planner", "internal/talos/address"},
+	"internal/sandbox": {
+		imports: []string{},
 		never:   both(noTalosAPI, noReconcile),
+	},
+	"internal/machineclass": {
+		imports: []string{
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/planner", "internal/sandbox", "internal/talos/address",
+		},
+		never: both(noTalosAPI, noReconcile),
 	},
 	"internal/schedule": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/topology/roster": {

@@ -1,8 +1,6 @@
-package spec
+package sandbox
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"regexp/syntax"
 	"strings"
@@ -18,14 +16,14 @@ import (
 	"github.com/google/cel-go/interpreter"
 )
 
-// These limits apply to one check on one object. docs/limitations.md lists them.
+// These limits apply to one evaluation. docs/limitations.md lists them.
 const (
-	// maxCheckCost limits the evaluation steps, as cel-go counts them.
-	maxCheckCost = 1_000_000
-	// maxCheckBytes limits the data that function calls read and produce.
-	maxCheckBytes = 32 << 20
-	// maxCheckTime stops long loops. The cost tracker of cel-go itself needs quadratic time for them.
-	maxCheckTime = 500 * time.Millisecond
+	// maxSteps limits the evaluation steps, as cel-go counts them.
+	maxSteps = 1_000_000
+	// maxBytes limits the data that function calls read and produce.
+	maxBytes = 32 << 20
+	// maxTime stops long loops. The cost tracker of cel-go itself needs quadratic time for them.
+	maxTime = 500 * time.Millisecond
 	// maxComputedMaps limits the map literals that can double the size of a type during type checking.
 	maxComputedMaps = 8
 	// maxPattern limits the length of a regular expression.
@@ -39,7 +37,7 @@ const (
 	instructionBytes = 64
 )
 
-var errCheckCost = fmt.Errorf("it exceeds the cost limit of %d steps, %d MiB of data or %s", maxCheckCost, maxCheckBytes>>20, maxCheckTime)
+var errCost = fmt.Errorf("it exceeds the cost limit of %d steps, %d MiB of data or %s", maxSteps, maxBytes>>20, maxTime)
 
 // checkMapLiterals rejects an expression whose types can grow exponentially, as in x.map(a, {a: a}).map(a, {a: a}).
 func checkMapLiterals(parsed *cel.Ast) error {
@@ -63,22 +61,6 @@ func checkMapLiterals(parsed *cel.Ast) error {
 // afterwards, charges one step for a call on dynamically typed values, and ignores the size of nested values.
 type budget struct{ left int64 }
 
-// evaluate runs a program that was compiled with this budget.
-func (b *budget) evaluate(ctx context.Context, program cel.Program, object map[string]any) (ref.Val, error) {
-	limited, cancel := context.WithTimeout(ctx, maxCheckTime)
-	defer cancel()
-	b.left = maxCheckBytes
-	result, _, err := program.ContextEval(limited, map[string]any{"object": object})
-	var canceled interpreter.EvalCancelledError
-	switch {
-	case err != nil && ctx.Err() != nil:
-		return nil, ctx.Err()
-	case b.left < 0, errors.As(err, &canceled), err != nil && limited.Err() != nil:
-		return nil, errCheckCost
-	}
-	return result, err
-}
-
 // decorator replaces each function call of a program with a call that is charged first.
 func (b *budget) decorator(env *cel.Env) interpreter.InterpretableDecoratorV2 {
 	declarations := env.Functions()
@@ -101,7 +83,7 @@ func (b *budget) decorator(env *cel.Env) interpreter.InterpretableDecoratorV2 {
 				b.left -= callCost(name, args)
 			}
 			if b.left < 0 {
-				return types.WrapErr(errCheckCost)
+				return types.WrapErr(errCost)
 			}
 			return run(args...)
 		}), nil
@@ -153,14 +135,14 @@ func callCost(name string, args []ref.Val) int64 {
 		}
 	case operators.In:
 		if _, ok := last.(traits.Mapper); ok {
-			return weigh(first, maxCheckBytes)
+			return weigh(first, maxBytes)
 		}
 	}
 	var all int64
 	for _, a := range args {
-		all += weigh(a, maxCheckBytes-all)
+		all += weigh(a, maxBytes-all)
 	}
-	if all > maxCheckBytes {
+	if all > maxBytes {
 		return all
 	}
 	return all + extraCost(name, args, all)
@@ -187,7 +169,7 @@ func extraCost(name string, args []ref.Val, weight int64) int64 {
 		return min(lengthOf(args[0]), lengthOf(last)) * weight
 	case "lists.range":
 		n, _ := last.(types.Int)
-		return valueBytes * min(max(int64(n), 0), maxCheckBytes)
+		return valueBytes * min(max(int64(n), 0), maxBytes)
 	}
 	return 0
 }
@@ -234,7 +216,7 @@ func weigh(v ref.Val, limit int64) int64 {
 // patternSize estimates the instructions of a regular expression without compiling it.
 func patternSize(pattern string) int64 {
 	if len(pattern) > maxPattern {
-		return maxCheckBytes
+		return maxBytes
 	}
 	parsed, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
@@ -248,5 +230,5 @@ func regexpSize(re *syntax.Regexp) int64 {
 	for _, sub := range re.Sub {
 		size += regexpSize(sub)
 	}
-	return min(size*int64(max(re.Min, re.Max, 1)), maxCheckBytes)
+	return min(size*int64(max(re.Min, re.Max, 1)), maxBytes)
 }
