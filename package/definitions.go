@@ -1,4 +1,4 @@
-// Package definitions embeds the CRDs and XRDs of the Crossplane packages, so that ichorctl can validate manifests without an API server.
+// Package definitions embeds the CRDs and XRDs of the Crossplane packages, so that objects can be validated without an API server.
 package definitions
 
 import "embed"

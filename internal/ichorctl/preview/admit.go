@@ -13,6 +13,7 @@ import (
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/crd"
 	"github.com/maesh/provider-ichor/internal/decide/identity"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/validation"
@@ -38,7 +39,7 @@ func (f *Files) admit(ctx context.Context, before, after ClusterObjects) error {
 	}
 	if before.Cluster != nil {
 		gvk := v1alpha1.SchemeGroupVersion.WithKind(v1alpha1.TalosClusterKind)
-		if err := checkTransition(ctx, gvk, before.Cluster, after.Cluster); err != nil {
+		if err := crd.CheckTransition(ctx, gvk, before.Cluster, after.Cluster); err != nil {
 			return f.errorIn(gvk.Kind, after.Cluster, err)
 		}
 	}
@@ -95,7 +96,7 @@ func admitMachine(ctx context.Context, v *validation.Validator, c *v1alpha1.Talo
 		if equality.Semantic.DeepEqual(before.Spec.ForProvider, m.Spec.ForProvider) {
 			return nil
 		}
-		if err := checkTransition(ctx, v1alpha1.SchemeGroupVersion.WithKind(v1alpha1.TalosMachineKind), before, m); err != nil {
+		if err := crd.CheckTransition(ctx, v1alpha1.SchemeGroupVersion.WithKind(v1alpha1.TalosMachineKind), before, m); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/crd"
 )
 
 // changedClusterFields returns the changed fields of a cluster, except those whose effect the diff of each machine shows.
@@ -58,8 +59,8 @@ func changedKeys(a, b map[string]any) []string {
 // forProvider returns spec.forProvider of an object with its defaults.
 func forProvider(gvk schema.GroupVersionKind, o any) map[string]any {
 	object, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(o) // API types always convert.
-	if s, err := schemaOf(gvk); err == nil {
-		s.setDefaults(object)
+	if s, err := crd.For(gvk); err == nil {
+		s.SetDefaults(object)
 	}
 	spec, _ := object["spec"].(map[string]any)
 	fields, _ := spec["forProvider"].(map[string]any)

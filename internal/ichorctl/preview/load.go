@@ -20,6 +20,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/crd"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
@@ -122,16 +123,16 @@ func isDescribedKind(kind string) bool {
 }
 
 func (f *Files) addObject(ctx context.Context, file string, u *unstructured.Unstructured) error {
-	s, err := schemaOf(u.GroupVersionKind())
+	s, err := crd.For(u.GroupVersionKind())
 	switch {
 	case u.GetKind() == topology.KindLegacyTopology:
 		return fmt.Errorf("it has no namespace to compose a cluster in. Use a %s or a %s", topology.KindClaim, topology.KindTopology)
 	case f.Lenient && s == nil:
 		return nil // The API server has never accepted this object.
 	case f.Lenient:
-		s.setDefaults(u.Object)
+		s.SetDefaults(u.Object)
 	case err == nil:
-		err = s.admit(ctx, u.Object)
+		err = s.Admit(ctx, u.Object)
 	}
 	if err == nil && u.GetKind() == v1alpha1.TalosMachineClassKind {
 		return f.addClass(file, u)

@@ -426,6 +426,10 @@ var layout = map[string]layer{
 		imports: []string{},
 		never:   both(noTalosAPI, noReconcile),
 	},
+	"internal/crd": {
+		imports: []string{"package"},
+		never:   both(noTalosAPI, noReconcile),
+	},
 	"internal/machineclass": {
 		imports: []string{
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/planner", "internal/sandbox", "internal/talos/address",
@@ -479,9 +483,10 @@ var layout = map[string]layer{
 	},
 	"internal/ichorctl/preview": {
 		imports: []string{
-			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/decide/identity", "internal/decide/installer",
-			"internal/decide/planner", "internal/decide/volume", "internal/imagefactory", "internal/machineclass", "internal/spec",
-			"internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster", "internal/validation", "package",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/crd", "internal/decide/identity",
+			"internal/decide/installer", "internal/decide/planner", "internal/decide/volume", "internal/imagefactory",
+			"internal/machineclass", "internal/spec", "internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster",
+			"internal/validation",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},

@@ -1,4 +1,5 @@
-package preview
+// Package crd validates objects with the embedded CRDs and XRDs, as the API server does. It must never have a rule of its own.
+package crd
 
 import (
 	"context"
@@ -32,8 +33,8 @@ import (
 	definitions "github.com/maesh/provider-ichor/package"
 )
 
-// A kindSchema validates objects of one kind with the libraries of the API server.
-type kindSchema struct {
+// A Schema validates objects of one kind with the libraries of the API server.
+type Schema struct {
 	structure *structural.Structural
 	values    openapi.SchemaValidator
 	// rules compiles the CEL rules on first use, because most kinds do not appear in a given input.
@@ -41,7 +42,7 @@ type kindSchema struct {
 }
 
 // loadSchemas returns the schema of each kind that the packages define.
-var loadSchemas = sync.OnceValues(func() (map[schema.GroupVersionKind]*kindSchema, error) {
+var loadSchemas = sync.OnceValues(func() (map[schema.GroupVersionKind]*Schema, error) {
 	crds, err := readDefinitions[extv1.CustomResourceDefinition](definitions.CRDs, "crds/*.yaml")
 	if err != nil {
 		return nil, err
@@ -61,11 +62,11 @@ var loadSchemas = sync.OnceValues(func() (map[schema.GroupVersionKind]*kindSchem
 		}
 		crds = append(crds, crd)
 	}
-	all := map[schema.GroupVersionKind]*kindSchema{}
+	all := map[schema.GroupVersionKind]*Schema{}
 	for _, crd := range crds {
 		for _, v := range crd.Spec.Versions {
 			gvk := schema.GroupVersionKind{Group: crd.Spec.Group, Version: v.Name, Kind: crd.Spec.Names.Kind}
-			if all[gvk], err = newKindSchema(v.Schema.OpenAPIV3Schema); err != nil {
+			if all[gvk], err = newSchema(v.Schema.OpenAPIV3Schema); err != nil {
 				return nil, fmt.Errorf("cannot load the schema of %s: %w", gvk.Kind, err)
 			}
 		}
@@ -84,7 +85,7 @@ func readDefinitions[T any](files fs.FS, pattern string) ([]*T, error) {
 	return all, err
 }
 
-func newKindSchema(v1 *extv1.JSONSchemaProps) (*kindSchema, error) {
+func newSchema(v1 *extv1.JSONSchemaProps) (*Schema, error) {
 	props := &apiextensions.JSONSchemaProps{}
 	if err := extv1.Convert_v1_JSONSchemaProps_To_apiextensions_JSONSchemaProps(v1, props, nil); err != nil {
 		return nil, err
@@ -95,11 +96,11 @@ func newKindSchema(v1 *extv1.JSONSchemaProps) (*kindSchema, error) {
 	}
 	values, _, err := openapi.NewSchemaValidator(props)
 	rules := sync.OnceValue(func() *cel.Validator { return cel.NewValidator(structure, true, celconfig.PerCallLimit) })
-	return &kindSchema{structure: structure, values: values, rules: rules}, err
+	return &Schema{structure: structure, values: values, rules: rules}, err
 }
 
-// schemaOf returns the schema of a kind. The error lists the kinds that exist.
-func schemaOf(gvk schema.GroupVersionKind) (*kindSchema, error) {
+// For returns the schema of a kind. The error lists the kinds that exist.
+func For(gvk schema.GroupVersionKind) (*Schema, error) {
 	all, err := loadSchemas()
 	if err != nil || all[gvk] != nil {
 		return all[gvk], err
@@ -115,8 +116,8 @@ func schemaOf(gvk schema.GroupVersionKind) (*kindSchema, error) {
 	return nil, fmt.Errorf("the kind must be one of %s", strings.Join(kinds, ", "))
 }
 
-// setDefaults prepares an object as the API server does before validation. It returns the paths of the unknown fields that it removed.
-func (s *kindSchema) setDefaults(object map[string]any) (unknown []string) {
+// SetDefaults prepares an object as the API server does before validation. It returns the paths of the unknown fields that it removed.
+func (s *Schema) SetDefaults(object map[string]any) (unknown []string) {
 	unknown = pruning.PruneWithOptions(object, s.structure, true, structural.UnknownFieldPathOptions{TrackUnknownFieldPaths: true})
 	defaulting.PruneNonNullableNullsWithoutDefaults(object, s.structure)
 	delete(object, "status") // The API server ignores the status in a write.
@@ -124,13 +125,13 @@ func (s *kindSchema) setDefaults(object map[string]any) (unknown []string) {
 	return unknown
 }
 
-// admit sets the defaults of a new object, and returns the errors that kubectl apply would report for its schema.
-func (s *kindSchema) admit(ctx context.Context, object map[string]any) error {
+// Admit sets the defaults of a new object, and returns the errors that kubectl apply would report for its schema.
+func (s *Schema) Admit(ctx context.Context, object map[string]any) error {
 	meta, _, unknown, err := objectmeta.GetObjectMetaWithOptions(object, objectmeta.ObjectMetaOptions{ReturnUnknownFieldPaths: true})
 	if err != nil {
 		return fmt.Errorf("invalid metadata: %w", err)
 	}
-	if unknown = append(unknown, s.setDefaults(object)...); len(unknown) > 0 {
+	if unknown = append(unknown, s.SetDefaults(object)...); len(unknown) > 0 {
 		if patch, _, isMapping := strings.Cut(unknown[0], ".inline."); isMapping {
 			return fmt.Errorf("%s.inline must be a string. Write inline: | before the patch", patch)
 		}
@@ -154,10 +155,10 @@ func (s *kindSchema) admit(ctx context.Context, object map[string]any) error {
 	return problems.ToAggregate()
 }
 
-// checkTransition returns an error if an update violates a rule of the schema, such as an immutable field. It ignores violations that
+// CheckTransition returns an error if an update violates a rule of the schema, such as an immutable field. It ignores violations that
 // do not depend on the previous object.
-func checkTransition(ctx context.Context, gvk schema.GroupVersionKind, before, after any) error {
-	s, err := schemaOf(gvk)
+func CheckTransition(ctx context.Context, gvk schema.GroupVersionKind, before, after any) error {
+	s, err := For(gvk)
 	if err != nil {
 		return err
 	}
@@ -166,8 +167,8 @@ func checkTransition(ctx context.Context, gvk schema.GroupVersionKind, before, a
 	if err := errors.Join(fromErr, toErr); err != nil {
 		return err
 	}
-	s.setDefaults(from)
-	s.setDefaults(to)
+	s.SetDefaults(from)
+	s.SetDefaults(to)
 	problems, _ := s.rules().Validate(ctx, nil, s.structure, to, from, celconfig.RuntimeCELCostBudget)
 	if len(problems) == 0 {
 		return nil
