@@ -52,6 +52,10 @@ func (classes approvedClasses) check(existing *v1alpha1.TalosCluster, before, no
 // countVMs returns the number of VMs that the planner creates from each class for a new topology, if no class has a limit.
 func countVMs(s topology.TalosTopologySpec) map[string]int {
 	o, counts := planner.Observed{Spec: roster.New("", s, nil).Spec, IsComplete: true}, map[string]int{}
+	o.Removals = nil
+	for i := range o.Listed {
+		o.Listed[i].Approved = true // It may be approved later, and then takes the place of a VM.
+	}
 	for i := range o.Groups {
 		o.Groups[i].IsUsable, o.Groups[i].Limit = true, roster.MaxVMs
 	}
