@@ -178,3 +178,23 @@ func CheckTransition(ctx context.Context, gvk schema.GroupVersionKind, before, a
 		return slices.ContainsFunc(own, func(o *field.Error) bool { return o.Error() == p.Error() })
 	}).ToAggregate()
 }
+
+// machineParameters loads only the schema of spec.forProvider of a TalosMachine, because the provider needs no other.
+var machineParameters = sync.OnceValues(func() (*Schema, error) {
+	crds, err := readDefinitions[extv1.CustomResourceDefinition](definitions.CRDs, "crds/*_talosmachines.yaml")
+	if err != nil {
+		return nil, err
+	}
+	return newSchema(new(crds[0].Spec.Versions[0].Schema.OpenAPIV3Schema.Properties["spec"].Properties["forProvider"]))
+})
+
+// CheckMachine returns the CEL rules that spec.forProvider of a TalosMachine violates. The paths are relative to that field.
+func CheckMachine(ctx context.Context, parameters any) (field.ErrorList, error) {
+	s, err := machineParameters()
+	object, convertErr := runtime.DefaultUnstructuredConverter.ToUnstructured(parameters)
+	if err = errors.Join(err, convertErr); err != nil {
+		return nil, err
+	}
+	problems, _ := s.rules().Validate(ctx, nil, s.structure, object, nil, celconfig.RuntimeCELCostBudget)
+	return problems, nil
+}

@@ -6,15 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/crd"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
@@ -88,8 +89,8 @@ func (j *Validator) checkConfigurations(
 	ctx context.Context, c *v1alpha1.TalosCluster, names fieldNames, listed, samples []roster.Machine,
 ) error {
 	if err := j.validateCluster(ctx, c).err; err != nil {
-		return renameField(err, func(field string) string {
-			return "spec." + strings.TrimSuffix(strings.TrimPrefix(field, "spec.forProvider."), fmt.Sprintf(" of TalosCluster %q", c.GetName()))
+		return renameField(err, func(path string) string {
+			return "spec." + strings.TrimSuffix(strings.TrimPrefix(path, "spec.forProvider."), fmt.Sprintf(" of TalosCluster %q", c.GetName()))
 		})
 	}
 	var validated []*v1alpha1.TalosMachine
@@ -99,14 +100,14 @@ func (j *Validator) checkConfigurations(
 			render = j.renderSample
 		}
 		one := machineOf(c, m)
-		err := cmp.Or(checkIdentity(m.Parameters), checkSettings(m.Parameters), checkInstaller(m.Parameters.Installer), validateFields(c, one))
+		err := cmp.Or(checkAddresses(m.Parameters), validateFields(c, one), checkSchema(ctx, one))
 		if err == nil && !slices.ContainsFunc(validated, func(o *v1alpha1.TalosMachine) bool { return hasSamePatchInputs(o, one) }) {
 			err = render(ctx, c, one, "").err
 			validated = append(validated, one)
 		}
 		if err != nil {
-			return fmt.Errorf("machine %q: %w", m.Name, renameField(err, func(field string) string {
-				return strings.TrimPrefix(names.translate(one.GetName(), field), "spec.forProvider.")
+			return fmt.Errorf("machine %q: %w", m.Name, renameField(err, func(path string) string {
+				return strings.TrimPrefix(names.translate(one.GetName(), path), "spec.forProvider.")
 			}))
 		}
 	}
@@ -118,6 +119,7 @@ func machineOf(c *v1alpha1.TalosCluster, m roster.Machine) *v1alpha1.TalosMachin
 	one.SetNamespace(c.GetNamespace())
 	one.SetName(c.GetName() + "-" + m.Name)
 	one.Spec.ForProvider = m.Parameters
+	one.Spec.ForProvider.ClusterRef = &v1alpha1.ClusterReference{Name: c.GetName()}
 	return one
 }
 
@@ -138,89 +140,29 @@ func hasSameVariables(a, b *v1alpha1.TalosMachine) bool {
 		x.Node.Labels[corev1.LabelTopologyZone] == y.Node.Labels[corev1.LabelTopologyZone]
 }
 
-var (
-	uuid            = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
-	hardwareAddress = regexp.MustCompile(`^[0-9a-fA-F]{2}(:[0-9a-fA-F]{2}){5}$`)
-	noUUID          = regexp.MustCompile(`^([0-]+|[fF-]+)$`)
-	fingerprint     = regexp.MustCompile(`^[0-9A-Za-z+/]{43}=$`)
-	schematic       = regexp.MustCompile(`^[0-9a-f]{64}$`)
-	volume          = regexp.MustCompile(
-		`^(META|STATE|EPHEMERAL|IMAGECACHE|ETCD|CRI|KUBELET|LOG|[ursxe]-[0-9A-Za-z]([-0-9A-Za-z]*[0-9A-Za-z])?)$`,
-	)
-)
-
-func fieldError(field, value, problem string) error {
-	return &machineconfig.FieldError{Field: field, Value: value, Problem: problem}
+func fieldError(path, value, problem string) error {
+	return &machineconfig.FieldError{Field: path, Value: value, Problem: problem}
 }
 
-// checkIdentity enforces the CEL rules of the TalosMachine CRD for addresses and pins. A topology has too many machines for its schema to
-// include these rules.
-func checkIdentity(p v1alpha1.TalosMachineParameters) error {
+// checkSchema applies the rules of the TalosMachine CRD. A topology has too many machines for its own schema to include them.
+func checkSchema(ctx context.Context, m *v1alpha1.TalosMachine) error {
+	problems, err := crd.CheckMachine(ctx, &m.Spec.ForProvider)
+	if len(problems) == 0 {
+		return err
+	}
+	p := slices.MinFunc(problems, func(a, b *field.Error) int { return cmp.Compare(a.Field, b.Field) })
+	if value, isText := p.BadValue.(string); isText && strings.HasPrefix(p.Detail, "must ") {
+		return fieldError(p.Field, value, "it "+p.Detail)
+	}
+	return fmt.Errorf("cannot use %s: %s", p.Field, p.Detail)
+}
+
+func checkAddresses(p v1alpha1.TalosMachineParameters) error {
 	if _, err := address.Parse(p.Address); err != nil {
 		return fieldError("address", p.Address, err.Error())
 	}
 	if _, err := address.Parse(cmp.Or(p.MaintenanceAddress, p.Address)); err != nil {
 		return fieldError("maintenanceAddress", p.MaintenanceAddress, err.Error())
-	}
-	switch {
-	case p.HardwareAddress != "" && !hardwareAddress.MatchString(p.HardwareAddress):
-		return fieldError("hardwareAddress", p.HardwareAddress, "it must be a MAC address, such as 00:00:5e:00:53:01")
-	case p.UUID != "" && (!uuid.MatchString(p.UUID) || noUUID.MatchString(p.UUID)):
-		return fieldError(
-			"uuid",
-			p.UUID,
-			"it must be an SMBIOS UUID, such as 4c4c4544-0044-4a10-8030-b9c04f303733. All zeros or all Fs means that "+
-				"the manufacturer did not set a UUID; use hardwareAddress instead",
-		)
-	case p.MaintenanceFingerprint != "" && !fingerprint.MatchString(p.MaintenanceFingerprint):
-		return fieldError("maintenanceFingerprint", p.MaintenanceFingerprint, "it must be the fingerprint that Talos prints on the machine's "+
-			"console: a base64-encoded SHA-256 digest of 44 characters")
-	}
-	return nil
-}
-
-// checkSettings is like checkIdentity for the settings that a machine can inherit from its pool.
-func checkSettings(p v1alpha1.TalosMachineParameters) error {
-	switch {
-	case p.Drain.Timeout != nil && p.Drain.Timeout.Duration <= 0:
-		return fieldError("drain.timeout", p.Drain.Timeout.Duration.String(), "it must be a positive duration, such as 10m or 1h30m")
-	case !slices.Contains([]v1alpha1.DrainTimeoutPolicy{"", v1alpha1.DrainWait, v1alpha1.DrainProceed}, p.Drain.AfterTimeout):
-		return fieldError("drain.afterTimeout", string(p.Drain.AfterTimeout), "it must be Wait or Proceed")
-	case !slices.Contains([]v1alpha1.UnreachablePolicy{"", v1alpha1.UnreachableWait, v1alpha1.UnreachableRemoveMember}, p.Unreachable.Policy):
-		return fieldError("unreachable.policy", string(p.Unreachable.Policy), "it must be Wait or RemoveMember")
-	}
-	if !slices.Contains([]v1alpha1.HostnameSource{"", v1alpha1.HostnameFromSpec, v1alpha1.HostnameFromPlatform}, p.HostnameSource) {
-		return fieldError("hostnameSource", string(p.HostnameSource), "it must be Spec or Platform")
-	}
-	for i, label := range p.Reset.Wipe {
-		if !volume.MatchString(label) {
-			return fieldError(
-				fmt.Sprintf("reset.wipe[%d]", i),
-				label,
-				"it must be the label of a Talos volume (META, STATE, EPHEMERAL, IMAGECACHE, "+
-					"ETCD, CRI, KUBELET or LOG) or of your own volume, such as u-data",
-			)
-		}
-	}
-	return nil
-}
-
-// checkInstaller enforces the CEL rules of an installer for the machines of a pool. Rendering validates the image reference.
-func checkInstaller(i *v1alpha1.Installer) error {
-	switch {
-	case i == nil:
-	case i.IsCustomized() && i.Image == "" && i.Schematic == "" && i.Factory != "":
-		return fieldError("installer.factory", i.Factory, "it requires schematic. For extensions, kernelArgs and overlay, an administrator "+
-			"sets imageFactory in a ClusterProviderConfig")
-	case i.IsCustomized() && i.Image == "" && i.Schematic == "":
-	case i.IsCustomized() || (i.Image == "") == (i.Schematic == ""):
-		return fieldError("installer.image", i.Image, "set exactly one of these: image, schematic, or any of extensions, kernelArgs and overlay")
-	case i.Image == "" && !schematic.MatchString(i.Schematic):
-		return &machineconfig.FieldError{
-			Field: "installer.schematic", Value: i.Schematic, Problem: "it must be an Image Factory schematic ID: 64 lowercase hexadecimal digits",
-		}
-	case strings.Contains(i.Factory, "://"):
-		return &machineconfig.FieldError{Field: "installer.factory", Value: i.Factory, Problem: "it must be a host without https://"}
 	}
 	return nil
 }

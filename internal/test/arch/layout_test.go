@@ -176,8 +176,9 @@ var layout = map[string]layer{
 	"internal/version":         {},
 	"internal/validation": {
 		imports: []string{
-			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/decide/installer", "internal/decide/planner",
-			"internal/decide/rules", "internal/spec", "internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/crd", "internal/decide/installer",
+			"internal/decide/planner", "internal/decide/rules", "internal/spec", "internal/talos/address", "internal/talos/machineconfig",
+			"internal/topology/roster",
 		},
 		never: both(noTalosAPI, noGRPC),
 	},
