@@ -64,9 +64,11 @@ type planning struct {
 }
 
 func newPlanning(o Observed) *planning {
+	n := len(o.Machines) + 1
 	p := &planning{
-		Observed: o, listed: newEntries(o.Listed), machines: map[string]*Machine{}, machinesAt: map[string][]string{}, vms: map[string]*VM{},
-		instances: map[string]*Instance{}, isRequested: map[string]bool{}, added: map[string]int{}, lastNumber: map[string]int{},
+		Observed: o, out: Result{Machines: make([]Desired, 0, n)}, listed: newEntries(o.Listed, n), machines: make(map[string]*Machine, n),
+		machinesAt: make(map[string][]string, n), vms: make(map[string]*VM, len(o.VMs)), instances: make(map[string]*Instance, len(o.VMs)),
+		isRequested: map[string]bool{}, added: map[string]int{}, lastNumber: map[string]int{},
 	}
 	for i, m := range o.Machines {
 		p.machines[m.Name], p.machinesAt[m.At] = &o.Machines[i], append(p.machinesAt[m.At], m.Name)
@@ -153,8 +155,8 @@ type entries struct {
 	at  map[string]string
 }
 
-func newEntries(all []Entry) entries {
-	l := entries{has: map[string]bool{}, at: map[string]string{}}
+func newEntries(all []Entry, capacity int) entries {
+	l := entries{all: make([]Entry, 0, capacity), has: make(map[string]bool, capacity), at: make(map[string]string, capacity)}
 	for _, e := range all {
 		l.add(e)
 	}

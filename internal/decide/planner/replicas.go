@@ -21,7 +21,7 @@ func (p *planning) applyReplicas() {
 		}
 		p.listed = newEntries(slices.DeleteFunc(p.listed.all, func(l Entry) bool {
 			return l.Pool == pool.Name && !slices.Contains(taken, l.Name) && !p.isRequested[l.Name]
-		}))
+		}), len(p.listed.all))
 	}
 }
 

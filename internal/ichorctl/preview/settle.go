@@ -33,7 +33,7 @@ func settle(o planner.Observed) outcome {
 	for {
 		out.Result = planner.Plan(o)
 		machines := out.applyMachines(o)
-		vms, usages := out.applyVMs(o, machines)
+		vms, usages := out.applyVMs(o)
 		if out.SpecErr != nil || (slices.Equal(machines, o.Machines) && slices.Equal(vms, o.VMs) && maps.Equal(usages, o.Usages)) {
 			return out
 		}
@@ -43,7 +43,7 @@ func settle(o planner.Observed) outcome {
 
 // applyMachines returns the TalosMachines after Crossplane and the provider have carried out the last plan.
 func (out *outcome) applyMachines(o planner.Observed) []planner.Machine {
-	var all []planner.Machine
+	all := make([]planner.Machine, 0, len(out.Machines))
 	for _, m := range o.Machines {
 		if !m.Deleting && slices.Contains(out.Requested, m.Name) {
 			out.wiped[m.Name] = m.Approved
@@ -65,30 +65,27 @@ func (out *outcome) applyMachines(o planner.Observed) []planner.Machine {
 
 // applyVMs is like applyMachines for the VMs and their Usages. It adds the names of deleted VMs to o.Taken, so that a name stands for
 // one VM.
-func (out *outcome) applyVMs(o planner.Observed, machines []planner.Machine) (all []planner.VM, usages map[string]bool) {
-	usages = map[string]bool{}
+func (out *outcome) applyVMs(o planner.Observed) (all []planner.VM, usages map[string]bool) {
+	all, usages = make([]planner.VM, 0, len(out.Instances)), map[string]bool{}
 	for _, m := range out.Instances {
-		var vm planner.VM
-		switch o.Taken[o.ObjectName(m.Name)] = true; {
-		case m.New:
-			vm = planner.VM{Name: m.Name, Class: m.Group.Class, Pool: m.Group.Pool, Role: m.Group.Role, Report: sampleReport, At: m.Name}
-			out.created = append(out.created, vm)
-		case m.KeepVM:
-			vm = *m.VM
-		case m.HasLiveVM():
-			out.deleted = append(out.deleted, *m.VM)
-			continue
-		default:
+		o.Taken[o.ObjectName(m.Name)] = true
+		if !m.KeepVM {
+			if m.HasLiveVM() {
+				out.deleted = append(out.deleted, *m.VM)
+			}
 			continue
 		}
-		_, hasMachine := slices.BinarySearchFunc(machines, m.Name, func(a planner.Machine, name string) int { return cmp.Compare(a.Name, name) })
-		if vm.History, vm.Referenced, vm.Controlled, vm.InUse, vm.IsMachineGone = m.Next, true, true, m.KeepUsage, !hasMachine; m.KeepUsage {
+		vm := *cmp.Or(m.VM, &planner.VM{Name: m.Name, Report: sampleReport, At: m.Name, Referenced: true, Controlled: true})
+		vm.History, vm.InUse, vm.IsMachineGone = m.Next, m.KeepUsage, m.Machine == nil
+		if _, isRemoved := out.wiped[m.Name]; isRemoved { // These phases need no reconciles of their own.
+			vm.Phase, vm.InUse, vm.IsMachineGone = planner.Retiring, false, true
+		} else if m.New {
+			vm.Class, vm.Pool, vm.Role, vm.Phase, vm.InUse = m.Group.Class, m.Group.Pool, m.Group.Role, planner.Attached, true
+			out.created = append(out.created, vm)
+		}
+		if all = append(all, vm); vm.InUse {
 			usages[m.Name] = true
 		}
-		if _, isRemoved := out.wiped[m.Name]; isRemoved {
-			vm.Phase = planner.Retiring // The planner records this while the removal is in progress.
-		}
-		all = append(all, vm)
 	}
 	return all, usages
 }
