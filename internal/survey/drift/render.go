@@ -1,7 +1,6 @@
 package drift
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -41,65 +40,6 @@ type Subject struct {
 
 // A RefusedError means that a valid configuration does not fit the boot medium or the hardware of a machine.
 type RefusedError struct{ error }
-
-// FirstConfig returns the configuration for a machine in maintenance mode, or an error if the machine must not receive it. Such a machine
-// validates a configuration against the Talos version that it runs, not against the version that it installs.
-func (s Subject) FirstConfig(ctx context.Context) ([]byte, error) {
-	medium, known := s.Live.TalosVersion.Get()
-	if !known {
-		return nil, fmt.Errorf("cannot configure %q: its Talos version is unknown: %s", s.Machine.GetName(), s.Live.TalosVersion.Why())
-	}
-	if err := s.installed().Check(); err != nil && s.isInstalled() {
-		return nil, RefusedError{err}
-	}
-	in, err := s.input(ctx, medium, nil)
-	if err != nil {
-		return nil, err
-	}
-	config, err := s.render(in)
-	if err == nil {
-		err = checkMedium(medium, config)
-	}
-	if err != nil {
-		return nil, s.explainRejection(ctx, err)
-	}
-	_, err = s.review(in, config, nil)
-	return config, cmp.Or(err, s.checkFirstImage(in, config), s.checkStorage(config), s.checkLinks(config))
-}
-
-// explainRejection names the Talos version of the machine as the cause of an error, if the desired version accepts the configuration.
-func (s Subject) explainRejection(ctx context.Context, err error) error {
-	m := s.installed()
-	if upgrade.SameMinor(m.Version, m.Desired) {
-		return err
-	}
-	if _, otherErr := s.Render(ctx, m.Desired); otherErr != nil {
-		return otherErr
-	}
-	if s.isInstalled() {
-		return RefusedError{m.Refuse("would reject its configuration: " + err.Error())}
-	}
-	return RefusedError{fmt.Errorf(
-		"the machine runs Talos %s in maintenance mode and would reject its configuration: %w. Boot it from a Talos %s medium",
-		m.Version, err, m.Desired)}
-}
-
-func checkMedium(medium string, config []byte) error {
-	all, err := machineconfig.KubernetesVersions(config)
-	if err != nil {
-		return err
-	}
-	return upgrade.CheckMedium(medium, all)
-}
-
-// Render returns the first configuration of a machine that runs the given Talos version.
-func (s Subject) Render(ctx context.Context, version string) ([]byte, error) {
-	in, err := s.input(ctx, version, nil)
-	if err != nil {
-		return nil, err
-	}
-	return s.render(in)
-}
 
 func (s Subject) render(in machineconfig.Input) ([]byte, error) {
 	config, err := machineconfig.Render(in)
