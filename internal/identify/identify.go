@@ -49,9 +49,17 @@ func Index(machines ...v1alpha1.TalosMachine) identity.Index {
 func Pins(m *v1alpha1.TalosMachine) identity.Pins {
 	p := m.Spec.ForProvider
 	return identity.Pins{
-		Address: p.Address, HasMaintenanceAddress: p.MaintenanceAddress != "", UUID: v1alpha1.PlainUUID(m.PinnedUUID()), Claimed: m.ClaimedUUID(),
-		IsPlaceholder: v1alpha1.IsPlaceholderUUID(m.ClaimedUUID()), Hardware: m.PinnedHardwareAddress(), IsHardwareInSpec: p.HardwareAddress != "",
-		Recorded: m.Status.AtProvider.HardwareAddresses, IsBound: meta.GetExternalName(m) != "",
+		Address:               p.Address,
+		HasMaintenanceAddress: p.MaintenanceAddress != "",
+		UUID:                  v1alpha1.PlainUUID(m.PinnedUUID()),
+		Claimed:               m.ClaimedUUID(),
+		IsPlaceholder: v1alpha1.IsPlaceholderUUID(
+			m.ClaimedUUID(),
+		),
+		Hardware:         m.PinnedHardwareAddress(),
+		IsHardwareInSpec: p.HardwareAddress != "",
+		Recorded:         m.Status.AtProvider.HardwareAddresses,
+		IsBound:          meta.GetExternalName(m) != "",
 	}
 }
 

@@ -66,8 +66,6 @@ func iteratesOverMap(checked *cel.Ast) bool {
 }
 
 // evaluate returns the result of an expression as a JSON value.
-//
-//nolint:contextcheck // The sandbox limits the time.
 func evaluate(expression string, s *sandbox.Env, variables map[string]any) (any, error) {
 	program, err := compile(expression, s)
 	if err != nil {

@@ -58,7 +58,12 @@ func (e *Env) Compile(expression string) (*Program, error) {
 		return nil, &SyntaxError{issues}
 	}
 	p := &Program{Ast: ast}
-	p.program, err = env.Program(ast, cel.CustomDecoratorV2(p.budget.decorator(env)), cel.CostLimit(maxSteps), cel.InterruptCheckFrequency(100))
+	p.program, err = env.Program(
+		ast,
+		cel.CustomDecoratorV2(p.budget.decorator(env)),
+		cel.CostLimit(maxSteps),
+		cel.InterruptCheckFrequency(100),
+	)
 	return p, err
 }
 

@@ -13,8 +13,13 @@ import (
 // Sighting returns the identity that the machine has reported.
 func (o Observation) Sighting() identity.Sighting {
 	return identity.Sighting{
-		UUID: v1alpha1.PlainUUID(o.Live.UUID), Qualified: strings.ToLower(o.Live.UUID), LacksPin: strings.HasSuffix(o.Live.UUID, talos.OtherHardware),
-		IsInMaintenance: o.Live.Mode == facts.Maintenance, Hardware: o.HardwareAddresses,
+		UUID: v1alpha1.PlainUUID(
+			o.Live.UUID,
+		),
+		Qualified:       strings.ToLower(o.Live.UUID),
+		LacksPin:        strings.HasSuffix(o.Live.UUID, talos.OtherHardware),
+		IsInMaintenance: o.Live.Mode == facts.Maintenance,
+		Hardware:        o.HardwareAddresses,
 	}
 }
 

@@ -51,8 +51,14 @@ func clusterReady(in *Input, p Plan) *fnv1.Condition {
 	c := in.Cluster
 	switch {
 	case p.AwaitsTeardown:
-		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonAwaitingTeardown,
-			"Objects from an earlier topology with this name still exist. Resumes automatically when they are deleted: "+planner.JoinTruncated(in.Earlier))
+		return newCondition(
+			topology.TypeClusterReady,
+			fnv1.Status_STATUS_CONDITION_FALSE,
+			topology.ReasonAwaitingTeardown,
+			"Objects from an earlier topology with this name still exist. Resumes automatically when they are deleted: "+planner.JoinTruncated(
+				in.Earlier,
+			),
+		)
 	case !c.Exists && p.SpecErr != nil:
 		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "The TalosCluster is "+
 			"not created until the topology is valid")

@@ -115,7 +115,9 @@ func TestUpToDateReason(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			plan := Plan{Planned: []Planned{{Desired: planner.Desired{Entry: planner.Entry{Approved: true}}, Existing: &Machine{Configured: tc.machine}}}}
+			plan := Plan{
+				Planned: []Planned{{Desired: planner.Desired{Entry: planner.Entry{Approved: true}}, Existing: &Machine{Configured: tc.machine}}},
+			}
 			if diff := cmp.Diff(tc.want, upToDate(tc.rollout.input(t), plan).GetReason()); diff != "" {
 				t.Errorf("reason: -want, +got:\n%s", diff)
 			}

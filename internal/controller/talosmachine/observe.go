@@ -149,7 +149,7 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 	case err != nil:
 		return err
 	case o.Live.Mode == facts.Maintenance && first:
-		e.observed.phase = phaseUnconfigured // The UUID must be in the status before the configuration is sent. See identity.Recipient.CheckFirst.
+		e.observed.phase = phaseUnconfigured // The UUID must be in the status first. See identity.Recipient.CheckFirst.
 		e.requeueSoon(mg)
 		return nil
 	case o.Live.Mode == facts.Maintenance:
@@ -163,7 +163,7 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 	return err
 }
 
-// verifyIdentity returns the cached facts with the machine's current state, or an error unless the machine is the only one with its identity.
+// verifyIdentity returns the cached facts with the machine's current state, or an error if its identity is wrong or shared.
 func (e *external) verifyIdentity(ctx context.Context, mg *v1alpha1.TalosMachine, first bool) (facts.Cluster, error) {
 	if err := checkUUID(mg, e.observed.Live.UUID); err != nil {
 		e.setReplacedStatus(ctx, mg)

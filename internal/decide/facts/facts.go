@@ -500,12 +500,12 @@ func (c Cluster) ApprovedControlPlanes() int {
 }
 
 // WithMachine returns a copy of the facts with one machine changed. The original is shared and must not be modified.
-func (f Cluster) WithMachine(id MachineID, change func(*Machine)) Cluster {
-	f.Machines = slices.Clone(f.Machines)
-	for i := range f.Machines {
-		if f.Machines[i].ID == id {
-			change(&f.Machines[i])
+func (c Cluster) WithMachine(id MachineID, change func(*Machine)) Cluster {
+	c.Machines = slices.Clone(c.Machines)
+	for i := range c.Machines {
+		if c.Machines[i].ID == id {
+			change(&c.Machines[i])
 		}
 	}
-	return f
+	return c
 }

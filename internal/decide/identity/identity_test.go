@@ -9,7 +9,16 @@ import (
 )
 
 func claim(name, pin string) Claim {
-	return Claim{Namespace: "a", Name: name, Address: name, UUID: "u", Qualified: "u" + pin, Confirmed: [2]string{"U"}, Pin: pin, IsApproved: true}
+	return Claim{
+		Namespace:  "a",
+		Name:       name,
+		Address:    name,
+		UUID:       "u",
+		Qualified:  "u" + pin,
+		Confirmed:  [2]string{"U"},
+		Pin:        pin,
+		IsApproved: true,
+	}
 }
 
 func TestClaims(t *testing.T) {

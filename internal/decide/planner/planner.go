@@ -39,7 +39,11 @@ func Plan(o Observed) Result {
 	}
 	p.out.ControlPlanes = p.approvedControlPlanes()
 	p.out.Removal = p.decideRemoval()
-	p.desireMachines()
+	if p.out.SpecErr == nil {
+		p.desireMachines()
+	} else {
+		p.keepMachines()
+	}
 	p.desireVMs()
 	return p.out
 }
@@ -115,33 +119,40 @@ func (p *planning) isNew() bool {
 		!slices.ContainsFunc(p.VMs, func(vm VM) bool { return vm.Referenced })
 }
 
-// desireMachines lists the desired TalosMachines. A machine that only disappears from its list is kept. While the spec is invalid, all
-// machines are kept unchanged. Desiring a machine that is being deleted does not protect it, and would re-create it afterward.
+// desireMachines lists the desired TalosMachines. A machine that only disappears from its list is kept. Desiring a machine that is being
+// deleted does not protect it, and would re-create it afterward.
 func (p *planning) desireMachines() {
-	isValid, removal := p.out.SpecErr == nil, p.out.Removal
-	desire := func(e Entry, m *Machine) {
-		if isRemoved := removal.Machine == e.Name; !isRemoved || removal.Step != Drop {
-			p.out.Machines = append(p.out.Machines, Desired{Entry: e, Observed: m, Allow: isRemoved && removal.Step == Allow})
-		}
-	}
 	for _, l := range p.listed.all {
 		switch m := p.machines[l.Name]; {
-		case !isValid, p.isRequested[l.Name] && (m == nil || p.isLeaving(m)):
+		case p.isRequested[l.Name] && (m == nil || p.isLeaving(m)):
 		case m != nil || p.CanComposeCluster: // A TalosMachine cannot be removed without its TalosCluster.
-			desire(withApproval(l, m), m)
+			p.desire(withApproval(l, m), m)
 		}
 	}
 	for i := range p.Machines {
-		switch m := &p.Machines[i]; {
-		case !isValid && m.Referenced && !m.Deleting:
-			desire(m.Entry, m)
-		case isValid && !p.listed.has[m.Name] && !p.isLeaving(m):
-			if desire(m.Entry, m); !p.isRequested[m.Name] {
+		if m := &p.Machines[i]; !p.listed.has[m.Name] && !p.isLeaving(m) {
+			if p.desire(m.Entry, m); !p.isRequested[m.Name] {
 				p.out.Kept = append(p.out.Kept, m.Name)
 			}
 		}
 	}
 	slices.SortFunc(p.out.Machines, func(a, b Desired) int { return cmp.Compare(a.Name, b.Name) })
+}
+
+// keepMachines replaces desireMachines while the spec is invalid.
+func (p *planning) keepMachines() {
+	for i, m := range p.Machines {
+		if m.Referenced && !m.Deleting {
+			p.desire(m.Entry, &p.Machines[i])
+		}
+	}
+}
+
+// desire adds a machine to the desired state, unless it is dropped now.
+func (p *planning) desire(e Entry, m *Machine) {
+	if r := p.out.Removal; r.Machine != e.Name || r.Step != Drop {
+		p.out.Machines = append(p.out.Machines, Desired{Entry: e, Observed: m, Allow: r.Machine == e.Name && r.Step == Allow})
+	}
 }
 
 func (p *planning) reportf(g *Group, reason, format string, args ...any) {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestNoVMIsDeletedEarly interleaves edits, failures and controllers in any order. The world checks each write. When the failures have
+// TestNoVMIsDeletedEarly interleaves edits, failures and controllers in any order. Each write is checked. When the failures have
 // ended, and a quorum of etcd is healthy, the topology must reach its spec.
 func TestNoVMIsDeletedEarly(t *testing.T) {
 	seen := map[string]int{}

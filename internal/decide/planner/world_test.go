@@ -57,7 +57,21 @@ func (w *world) String() string {
 	var text strings.Builder
 	for _, name := range sortedKeys(w.boxes) {
 		b := w.boxes[name]
-		fmt.Fprintln(&text, name, b.History, b.At, "template", b.template, "member", b.isMember, "dead", b.isDead, "in use", b.InUse, w.usages[name])
+		fmt.Fprintln(
+			&text,
+			name,
+			b.History,
+			b.At,
+			"template",
+			b.template,
+			"member",
+			b.isMember,
+			"dead",
+			b.isDead,
+			"in use",
+			b.InUse,
+			w.usages[name],
+		)
 		if m := w.machines[name]; m != nil {
 			fmt.Fprintln(&text, "  approved", m.Approved, "allowed", m.Allowed, "deleting", m.Deleting, m.Ready, m.Removable)
 		}

@@ -57,7 +57,10 @@ func patchedInstaller(c Change) string {
 }
 
 func installerTag(c Change) string {
-	if _, err := installer.Select(installer.Spec{Version: c.TalosVersion, Image: c.Installer}, installer.Running{IsInstalled: true}); err != nil {
+	if _, err := installer.Select(
+		installer.Spec{Version: c.TalosVersion, Image: c.Installer},
+		installer.Running{IsInstalled: true},
+	); err != nil {
 		return "No upgrade can start, because " + err.Error()
 	}
 	return ""

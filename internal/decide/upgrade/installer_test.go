@@ -21,7 +21,8 @@ func TestInstaller(t *testing.T) {
 		"PostponedLegacy":    {Installer{Recorded: Installation{Prepared: true}, WithReboot: true}, Resume, false},
 	} {
 		tc.installer.BootID = "now"
-		if got, record := tc.installer.Next(), tc.installer.Started(); got != tc.want || record != (Installation{BootID: "now", Again: tc.again}) {
+		if got, record := tc.installer.Next(), tc.installer.Started(); got != tc.want ||
+			record != (Installation{BootID: "now", Again: tc.again}) {
 			t.Errorf("%s: got the action %d and the record %+v, want %d", name, got, record, tc.want)
 		}
 	}

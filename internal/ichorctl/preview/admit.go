@@ -107,7 +107,12 @@ func admitMachine(ctx context.Context, v *validation.Validator, c *v1alpha1.Talo
 // checkUnique returns an error if another machine has the address or the identity in the spec of m. It records m in owners.
 func checkUnique(owners identity.Index, m *v1alpha1.TalosMachine) error {
 	p := m.Spec.ForProvider
-	c := &identity.Claim{Name: m.GetName(), Address: address.Normalize(p.Address), UUID: strings.ToLower(p.UUID), Pin: m.PinnedHardwareAddress()}
+	c := &identity.Claim{
+		Name:    m.GetName(),
+		Address: address.Normalize(p.Address),
+		UUID:    strings.ToLower(p.UUID),
+		Pin:     m.PinnedHardwareAddress(),
+	}
 	switch other, field := owners.AddUnique(c); field {
 	case "":
 		return nil

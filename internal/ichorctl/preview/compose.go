@@ -173,7 +173,10 @@ func rosterWithSamples(t *topology.TalosTopology, before ClusterObjects) roster.
 			name, at := fmt.Sprint("#", len(own.Spec.Machines)+1), sampleReport.Address
 			own.Spec.Machines = append(own.Spec.Machines,
 				v1alpha1.InventoryMachine{Name: name, Address: at, HardwareAddress: sampleReport.HardwareAddress, Zone: "zone", Approved: true})
-			own.Status.Machines = append(own.Status.Machines, v1alpha1.InventoryMachineStatus{Name: name, Address: at, State: v1alpha1.InventoryFree})
+			own.Status.Machines = append(
+				own.Status.Machines,
+				v1alpha1.InventoryMachineStatus{Name: name, Address: at, State: v1alpha1.InventoryFree},
+			)
 		}
 		*p.From, inventories["#"+p.Name] = topology.Source{Inventory: "#" + p.Name}, own
 	}

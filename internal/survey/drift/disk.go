@@ -26,7 +26,9 @@ func (c *comparison) compareDisk(context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot compare the configuration on disk: %w", err)
 	}
-	config.Persistent = facts.Of(persistent.Equal)
+	if config.Persistent = facts.Of(persistent.Equal); !c.record.Tried {
+		return nil
+	}
 	running, err := machineconfig.Compare(c.actual.Active, disk)
 	if err != nil {
 		return fmt.Errorf("cannot compare the running configuration to the one on disk: %w", err)

@@ -23,7 +23,8 @@ func (s Subject) review(in machineconfig.Input, desired, running []byte) (warnin
 	c.IsUncertain = s.Cluster.GetAnnotations()[v1alpha1.AnnotationBootstrapped] != "" || p.SecretsRef != nil || p.RestoreFrom != nil
 	if running != nil {
 		previous, err := spec.Describe(s.Cluster, s.Machine, in, running)
-		if c.IsUncertain, c.IsUnreadable = false, err != nil; err == nil { // A newer Talos version can have settings that this provider cannot read.
+		// A newer Talos version can have settings that this provider cannot read.
+		if c.IsUncertain, c.IsUnreadable = false, err != nil; err == nil {
 			c.Previous = &previous
 		}
 	}

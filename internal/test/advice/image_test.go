@@ -340,7 +340,9 @@ func TestBootMediumDoesNotLowerEtcdVersion(t *testing.T) {
 	installed := w.AddUnconfigured("cp-3")
 	installed.SystemDisk = "/dev/sda"
 	w.declare(w.AddUnconfigured("cp-2"), func(m *v1alpha1.TalosMachine) {
-		m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{{ConfigMapKeyRef: &v1alpha1.ConfigMapKeySelector{Name: "missing", Key: "patch"}}}
+		m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{
+			{ConfigMapKeyRef: &v1alpha1.ConfigMapKeySelector{Name: "missing", Key: "patch"}},
+		}
 	})
 	w.await("cp-2 reports its boot medium", func(w *world) bool { return w.machine("cp-2").Status.AtProvider.TalosVersion == talosVersion })
 	w.declare(installed)

@@ -174,14 +174,14 @@ var machineStories = []story{
 		},
 	},
 	{
-		name:  "Namesake",
+		name: "Namesake",
 		begin: func(w *world) {
 			declared(func(*world, *box, *v1alpha1.TalosMachine) {})(w)
 			m := w.machine("w-2")
 			m.Spec.ForProvider.Hostname = "w-1"
 			w.must(w.Update(w.t.Context(), m)) // Admission does not compare the machines of a large cluster.
 		},
-		told:  readyOf("w-2"), ends: ready("w-2"),
+		told: readyOf("w-2"), ends: ready("w-2"),
 		ways: []follow{
 			{words: "Set a different spec.forProvider.hostname", do: func(w *world, _ string) { w.hostname("w-2", "w-3") }},
 			{words: "remove one of the machines first", do: func(w *world, _ string) { w.remove("w-1") }},

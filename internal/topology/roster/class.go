@@ -50,7 +50,10 @@ func CheckGroups(topologyName string, groups []Group) []error {
 	var all []error
 	for i, g := range groups {
 		if first := g.MachineName(1); i > 0 && first == groups[0].MachineName(1) {
-			all = append(all, fmt.Errorf("%s: its machines would have the same names as the control plane nodes, such as %s. Rename the pool", g, first))
+			all = append(
+				all,
+				fmt.Errorf("%s: its machines would have the same names as the control plane nodes, such as %s. Rename the pool", g, first),
+			)
 		}
 		if name := topologyName + "-" + g.MachineName(highestNumber); len(name) > maxMachineName {
 			all = append(all, fmt.Errorf("%s: machine names such as %s would exceed %d characters. Shorten the name of the topology or the pool",

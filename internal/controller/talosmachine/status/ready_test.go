@@ -13,8 +13,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// TestReadyConditionWithStaleEtcdData has a control plane whose etcd does not come up. Nothing but Ready is there to tell a
-// person what that may be.
+// TestReadyConditionWithStaleEtcdData checks that Ready explains a control plane whose etcd does not start.
 func TestReadyConditionWithStaleEtcdData(t *testing.T) {
 	member := facts.Member{ID: 0xa1, Name: "cp-1", PeerHosts: []string{"192.0.2.1"}}
 	joining := facts.Member{ID: 0xa4, Learner: true, PeerHosts: []string{"192.0.2.4"}}
@@ -30,7 +29,7 @@ func TestReadyConditionWithStaleEtcdData(t *testing.T) {
 		want     bool
 		failed   bool // it tells what its etcd service says
 	}{
-		"Runs":           {reason: "Nobody lists an etcd that runs.", states: []string{"Running"}, want: true},
+		"Runs":           {reason: "A running etcd is not in the member list.", states: []string{"Running"}, want: true},
 		"Failed":         {reason: "It could not join.", states: []string{"Failed"}, want: true},
 		"BetweenStarts":  {reason: "A service that waits now did run.", states: []string{"Running", "Waiting"}, want: true},
 		"BeforeTheFirst": {reason: "A service that waits may wait for anything.", states: []string{"Waiting"}},
@@ -48,7 +47,7 @@ func TestReadyConditionWithStaleEtcdData(t *testing.T) {
 			states:  []string{"Running"},
 			members: []facts.Member{member, joining},
 		},
-		"NotBegun":      {reason: "Nobody was ever removed.", states: []string{"Failed"}, begun: "-", failed: true},
+		"NotBegun":      {reason: "No member was ever removed.", states: []string{"Failed"}, begun: "-", failed: true},
 		"NobodyCanTell": {reason: "No healthy voter says who is a member.", states: []string{"Running"}, unhealed: true},
 		"FailedAlone": {
 			reason:   "No healthy voter says who is a member, so it may be one.",
@@ -112,8 +111,7 @@ func TestReadyConditionWithStaleEtcdData(t *testing.T) {
 	}
 }
 
-// TestReadyConditionWithFailedEtcd has a control plane whose etcd service has failed before anybody could tell that it was a member. What
-// a person can do about that depends on whether etcd was begun.
+// TestReadyConditionWithFailedEtcd checks that Ready has a next step if the etcd service failed before its member was observed.
 func TestReadyConditionWithFailedEtcd(t *testing.T) {
 	const (
 		waited = `. Its etcd service has failed (no space), because the cluster was not bootstrapped in time. Reboot the machine when the cluster is ready for Bootstrap`
@@ -127,7 +125,7 @@ func TestReadyConditionWithFailedEtcd(t *testing.T) {
 		want   string
 	}{
 		"NotBegun": {
-			reason: "There is nothing to correct: nobody has begun the etcd that it waited for.",
+			reason: "There is nothing to correct: etcd was never bootstrapped.",
 			live:   facts.Live{Stage: "booting", EtcdService: facts.Of("Failed"), EtcdLastEvent: "no space"},
 			want:   `The machine is in stage "booting"` + waited,
 		},
@@ -147,7 +145,7 @@ func TestReadyConditionWithFailedEtcd(t *testing.T) {
 			want: `Talos reports that the machine is not ready: services: etcd not running. Its etcd service has failed (no space)` + failed,
 		},
 		"Waits": {
-			reason: "What Talos lacks is the etcd that nobody has begun.",
+			reason: "Talos only waits for the bootstrap.",
 			live:   facts.Live{Stage: "running", EtcdService: facts.Of("Preparing")},
 			want:   `The machine is waiting for the cluster to be bootstrapped`,
 		},
