@@ -91,10 +91,9 @@ func (p *planning) watchRemovals(leaving, candidates []*Machine) Removal {
 // waitsFor reports whether the provider refuses the removal of a leaving machine until control plane m is removed. That happens if a
 // voter fails, or the number of control planes becomes even, after the leaving machine was dropped.
 func (p *planning) waitsFor(leaving, m *Machine) bool {
-	isAboutEtcd := slices.Contains(
-		[]string{reasons.OtherMemberUnhealthy, reasons.QuorumWouldBreak, reasons.LearnerPresent},
-		leaving.Removal.Reason,
-	)
+	isAboutEtcd := slices.Contains([]string{
+		reasons.OtherMemberUnhealthy, reasons.QuorumWouldBreak, reasons.LearnerPresent, reasons.UnknownMembers, reasons.MembersDisagree,
+	}, leaving.Removal.Reason)
 	return leaving.Removal.False() && m.Role == ControlPlane &&
 		(leaving.Removal.Reason == reasons.ClusterTransitioning || (isAboutEtcd && (p.isFailedVoter(m) || m.Voteless)))
 }
