@@ -43,6 +43,9 @@ func (p *planning) decideRemoval() Removal {
 		case m == nil:
 			gone = append(gone, name)
 		case !p.isLeaving(m):
+			if p.checkReplaceable(m) != nil {
+				p.out.Unreplaceable = append(p.out.Unreplaceable, name)
+			}
 			candidates = append(candidates, m)
 		}
 	}

@@ -11,7 +11,9 @@ type Result struct {
 	Instances []*Instance
 	// Requested names the machines to remove, in order. Kept names the desired machines that are neither listed nor requested.
 	Requested, Kept []string
-	Removal         Removal
+	// Unreplaceable names the requested machines that stay until their class can create a replacement.
+	Unreplaceable []string
+	Removal       Removal
 	// ControlPlanes counts the approved control planes that are not being removed.
 	ControlPlanes int
 	// Short describes the pools with fewer machines than replicas, and MissingInventory those whose inventory is unavailable.

@@ -22,6 +22,9 @@ import (
 // placeholderMark separates the pool from the number in the name of a machine that an inventory has yet to provide.
 const placeholderMark = "-#"
 
+// future is the creation time of new machines, which are newer than all existing ones.
+var future = time.Unix(1<<40, 0)
+
 func clusterFor(t *topology.TalosTopology) *v1alpha1.TalosCluster {
 	c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: t.GetNamespace(), Name: t.GetName()}}
 	c.Spec.ForProvider = roster.Cluster(t.Spec)
@@ -35,14 +38,10 @@ func (d *ClusterObjects) compose(t *topology.TalosTopology, before ClusterObject
 		classes[g.Pool] = &groupClass{ClusterObjects: d, before: before, owner: t, group: g, use: d.resolveClass(t, g)}
 	}
 	d.vms = before.existingVMs(t.GetName())
-	out := settle(d.observe(r.Spec, classes, before))
-	d.specErr = out.SpecErr
-	for _, p := range out.Problems {
-		d.problems = append(d.problems, Problem(p))
-	}
-	if len(out.MissingInventory) > 0 && d.topology != nil {
-		d.addNote("These pools stay unchanged until their inventory exists: " + strings.Join(out.MissingInventory, ", "))
-	}
+	o := d.observe(r.Spec, classes, before)
+	o.SpecErr = roster.CheckDuplicates(roster.List(t.Spec))
+	out := settle(o)
+	d.addFindings(r.Spec, out, before)
 	pools := map[string]bool{}
 	for _, vm := range slices.Concat(out.created, out.deleted) {
 		pools[vm.Pool] = true
@@ -66,12 +65,28 @@ func (d *ClusterObjects) compose(t *topology.TalosTopology, before ClusterObject
 	}
 }
 
+// addFindings records what the topology would report.
+func (d *ClusterObjects) addFindings(s planner.Spec, out outcome, before ClusterObjects) {
+	d.specErr = out.SpecErr
+	for _, p := range out.Problems {
+		d.problems = append(d.problems, Problem(p))
+	}
+	if len(out.MissingInventory) > 0 && d.topology != nil {
+		d.addNote("These pools stay unchanged until their inventory exists: " + strings.Join(out.MissingInventory, ", "))
+	}
+	for _, vm := range out.created {
+		if name := s.ObjectName(vm.Name); before.Machines[name] != nil {
+			d.specErr = fmt.Errorf("a new VM would take the name of TalosMachine %q. List that machine in the topology", name)
+		}
+	}
+}
+
 // observe returns the input of the planner, and compares the VMs with their classes. It assumes a ready cluster without a pause, a window
 // or a repair. Names stand for addresses, because samples share one. Admission refuses real duplicates.
 func (d *ClusterObjects) observe(s planner.Spec, classes map[string]*groupClass, before ClusterObjects) planner.Observed {
 	o := planner.Observed{
-		Spec: s, Now: time.Now(), IsComplete: true, CanComposeCluster: true, Taken: map[string]bool{}, Usages: map[string]bool{},
-		Cluster: planner.Cluster{Exists: true, Ready: planner.Condition{Status: string(corev1.ConditionTrue)}},
+		Spec: s, Now: future, IsComplete: true, CanComposeCluster: true, Taken: map[string]bool{}, Usages: map[string]bool{},
+		Cluster: planner.Cluster{Exists: true, Ready: isTrue},
 	}
 	for i, g := range o.Groups {
 		class, isAvailable := d.Classes[g.Class]
@@ -106,17 +121,18 @@ func (d *ClusterObjects) observe(s planner.Spec, classes map[string]*groupClass,
 	return o
 }
 
-// observeMachines returns the TalosMachines that a topology has composed or would take over.
+// observeMachines returns the TalosMachines that a topology has composed. The composition function observes no others.
 func (d *ClusterObjects) observeMachines(s planner.Spec, vms map[string]vm) []planner.Machine {
 	var all []planner.Machine
 	for _, name := range slices.Sorted(maps.Keys(d.Machines)) {
 		object, machine := d.Machines[name], strings.TrimPrefix(name, s.Name+"-")
-		isListed := func(e planner.Entry) bool { return s.ObjectName(e.Name) == name }
-		if object.GetLabels()[topology.LabelTopology] == "" && !slices.ContainsFunc(s.Listed, isListed) {
+		if object.GetLabels()[topology.LabelTopology] == "" {
 			continue
 		}
 		m := roster.Observe(machine, object)
-		m.At, m.Referenced, m.HasJoined = machine, true, m.HasJoined || d.isFromFiles
+		if m.At, m.Referenced = machine, true; d.isFromFiles {
+			m.Ready, m.Joined, m.HasJoined = isTrue, true, true
+		}
 		m.Deleting = m.Deleting || vms[name].State == topology.ReasonDeleting
 		all = append(all, m)
 	}
@@ -148,8 +164,9 @@ func (d *ClusterObjects) addMachine(t *topology.TalosTopology, r roster.Roster, 
 	}
 	if e.Source == planner.FromClass {
 		m.SetAnnotations(map[string]string{topology.AnnotationVM: cmp.Or(v.Resource, name)})
-		e.Approved = was == nil || was.Spec.ForProvider.Approved // The manifests do not cause an approval that is already due.
+		e.Approved = was == nil // The manifests do not cause an approval that is already due.
 	}
+	e.Approved = e.Approved || (was != nil && was.Spec.ForProvider.Approved)
 	m.Spec.ForProvider, d.Machines[name] = r.Parameters(e, install, destroysDisk), m
 }
 

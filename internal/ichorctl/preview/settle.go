@@ -2,6 +2,7 @@ package preview
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 
@@ -26,12 +27,18 @@ type outcome struct {
 // sampleReport stands for the report of a VM that has not booted. It defines the built-in variables.
 var sampleReport = planner.Report{Address: "192.0.2.1", HardwareAddress: "00:00:5e:00:53:01"}
 
+var isTrue = planner.Condition{Status: string(corev1.ConditionTrue)}
+
+// maxRounds exceeds what the replacement of the largest topology needs.
+const maxRounds = 20_000
+
 // settle runs the planner until its result is stable, on the assumption that every step succeeds. A requested removal completes at once,
-// because the gate and the provider's guards can only delay it.
+// unless its replacement cannot be created. It therefore includes removals that wait at the gate or for the provider's guards.
 func settle(o planner.Observed) outcome {
 	out := outcome{desired: map[string]planner.Entry{}, wiped: map[string]bool{}}
-	for {
+	for range maxRounds {
 		out.Result = planner.Plan(o)
+		out.Requested = slices.DeleteFunc(out.Requested, func(name string) bool { return slices.Contains(out.Unreplaceable, name) })
 		machines := out.applyMachines(o)
 		vms, usages := out.applyVMs(o)
 		if out.SpecErr != nil || (slices.Equal(machines, o.Machines) && slices.Equal(vms, o.VMs) && maps.Equal(usages, o.Usages)) {
@@ -39,6 +46,8 @@ func settle(o planner.Observed) outcome {
 		}
 		o.Machines, o.VMs, o.Usages, o.ClassVMs = machines, vms, usages, classVMs(o.Spec, vms)
 	}
+	out.SpecErr = errors.New("its machines reach no stable state")
+	return out
 }
 
 // applyMachines returns the TalosMachines after Crossplane and the provider have carried out the last plan.
@@ -55,12 +64,12 @@ func (out *outcome) applyMachines(o planner.Observed) []planner.Machine {
 			continue
 		}
 		if m.Entry, m.Deleting = d.Entry, false; m.Approved {
-			m.Ready, m.Joined, m.HasJoined = planner.Condition{Status: string(corev1.ConditionTrue)}, true, true
+			m.Ready, m.Joined, m.HasJoined = isTrue, true, true
 		}
 		m.Source = planner.Kept
 		all = append(all, m)
 	}
-	return slices.CompactFunc(all, func(a, b planner.Machine) bool { return a.Name == b.Name }) // Admission refuses a repeated name.
+	return all
 }
 
 // applyVMs is like applyMachines for the VMs and their Usages. It adds the names of deleted VMs to o.Taken, so that a name stands for
