@@ -66,6 +66,8 @@ func iteratesOverMap(checked *cel.Ast) bool {
 }
 
 // evaluate returns the result of an expression as a JSON value.
+//
+//nolint:contextcheck,nolintlint // The sandbox limits the time. The directive applies to the callers.
 func evaluate(expression string, s *sandbox.Env, variables map[string]any) (any, error) {
 	program, err := compile(expression, s)
 	if err != nil {
