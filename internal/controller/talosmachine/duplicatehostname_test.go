@@ -89,8 +89,5 @@ func TestDuplicateHostnameBlocksChanges(t *testing.T) {
 		}
 	}
 	b.change("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Hostname = "w-9" })
-	b.pass("w-1")
-	if sent := b.sent(); count(sent, "TryConfig") != 1 {
-		t.Errorf("a hostname that nobody has was sent: %q", sent)
-	}
+	b.passUntil("w-1", func() bool { return count(b.sent(), "TryConfig") == 1 }) // The drain comes first.
 }
