@@ -90,7 +90,6 @@ func (a *Actor) advanceInstall(
 ) error {
 	key, image, action := t.By.String(), j.Change.Talos.Image, i.Next()
 	_, failure := a.background.Last(key)
-	run := func(ctx context.Context) error { return m.PullImage(ctx, image, talos.SystemImages) }
 	switch action {
 	case upgrade.Resume:
 		record.Prepared, record.BootID = true, before.BootID
@@ -115,13 +114,23 @@ func (a *Actor) advanceInstall(
 		if err := a.recordInstallation(ctx, j, m, record); err != nil {
 			return err
 		}
-		run = func(ctx context.Context) error { return m.InstallTalos(ctx, image) }
 	case upgrade.Pull:
 	}
+	return a.startInstallCall(ctx, j, t, m, action)
+}
+
+// startInstallCall starts Pull or Install in the background.
+func (a *Actor) startInstallCall(ctx context.Context, j Job, t Target, m Upgrader, action upgrade.InstallerAction) error {
 	if err := verifyIdentity(ctx, t, m); err != nil {
 		return fmt.Errorf("cannot %s %q: %w", step.InstallTalos, t.Name, err)
 	}
-	return a.inBackground(j.Lock, t, installCalls(record.Change, t.BootID)[action], run)
+	image := j.Change.Talos.Image
+	return a.inBackground(j.Lock, t, installCalls(j.Change.Record.Change, t.BootID)[action], func(ctx context.Context) error {
+		if action == upgrade.Pull {
+			return m.PullImage(ctx, image, talos.SystemImages)
+		}
+		return m.InstallTalos(ctx, image)
+	})
 }
 
 // recordInstallation records an installation before it starts, with the default boot entry that a failure may change.

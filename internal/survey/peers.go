@@ -17,12 +17,24 @@ const maxSmallCluster, maxListed = 15, 250
 // SmallCluster returns the TalosMachines of a cluster by name, at a bounded cost. It returns nil if there are too many, or if they cannot
 // be listed. The result must not be modified.
 func SmallCluster(ctx context.Context, r client.Reader, cluster types.NamespacedName) []*v1alpha1.TalosMachine {
-	l, options := &v1alpha1.TalosMachineList{}, []client.ListOption{client.InNamespace(cluster.Namespace), client.UnsafeDisableDeepCopy}
-	limit := maxListed
-	if _, isIndexed := r.(*Indexed); isIndexed {
-		limit, options = maxSmallCluster+1, append(options, client.MatchingFields{claimIndex: clusterKey(cluster.Name)})
-	}
-	if err := r.List(ctx, l, append(options, client.Limit(limit))...); err != nil || len(l.Items) >= limit {
+	return listSmall(ctx, r, cluster, maxListed)
+}
+
+// CachedSmallCluster is like SmallCluster, but reads from the cache. Callers must never act on the result.
+func (i *Indexed) CachedSmallCluster(ctx context.Context, cluster types.NamespacedName) []*v1alpha1.TalosMachine {
+	return listSmall(ctx, i.Reader, cluster, maxSmallCluster+1, client.MatchingFields{claimIndex: clusterKey(cluster.Name)})
+}
+
+func listSmall(
+	ctx context.Context,
+	r client.Reader,
+	cluster types.NamespacedName,
+	limit int,
+	in ...client.ListOption,
+) []*v1alpha1.TalosMachine {
+	l := &v1alpha1.TalosMachineList{}
+	in = append(in, client.InNamespace(cluster.Namespace), client.UnsafeDisableDeepCopy, client.Limit(limit))
+	if err := r.List(ctx, l, in...); err != nil || len(l.Items) >= limit {
 		return nil
 	}
 	var all []*v1alpha1.TalosMachine

@@ -32,7 +32,7 @@ func newMachineWebhook(cache *survey.Indexed, now client.Reader, s objectSurveyo
 	exact := func(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error) {
 		return survey.Duplicates(ctx, now, m)
 	}
-	uncached := &machineValidator{configs: j, reader: now, machines: now, survey: s, findDuplicates: exact}
+	uncached := &machineValidator{configs: j, reader: now, survey: s, findDuplicates: exact}
 	return &cachedValidator{
 		Validator: &policyValidator{Validator: uncached, reader: now},
 		cached:    newCacheOnlyValidator(fallbackReader{Indexed: cache, uncached: now}, cache, j),
@@ -46,7 +46,7 @@ func newCacheOnlyValidator(
 	index *survey.Indexed,
 	j *validation.Validator,
 ) admission.Validator[*v1alpha1.TalosMachine] {
-	v := &machineValidator{configs: j, reader: cached, machines: index, findDuplicates: index.CachedDuplicates}
+	v := &machineValidator{configs: j, reader: cached, cache: index, findDuplicates: index.CachedDuplicates}
 	return &policyValidator{Validator: v, reader: cached}
 }
 

@@ -40,9 +40,13 @@ func (v *machineValidator) validateConfig(ctx context.Context, before, m *v1alph
 
 // review applies the validation rules to a machine among its peers. It returns the findings for that machine, and all refusals.
 func (v *machineValidator) review(ctx context.Context, c *v1alpha1.TalosCluster, before, m *v1alpha1.TalosMachine) validation.Report {
-	peers := slices.DeleteFunc(survey.SmallCluster(ctx, v.machines, client.ObjectKeyFromObject(c)), func(o *v1alpha1.TalosMachine) bool {
-		return o.GetName() == m.GetName()
-	})
+	var peers []*v1alpha1.TalosMachine
+	if v.cache != nil {
+		peers = v.cache.CachedSmallCluster(ctx, client.ObjectKeyFromObject(c))
+	} else {
+		peers = survey.SmallCluster(ctx, v.reader, client.ObjectKeyFromObject(c))
+	}
+	peers = slices.DeleteFunc(peers, func(o *v1alpha1.TalosMachine) bool { return o.GetName() == m.GetName() })
 	from := validation.State{Cluster: c, Machines: peers}
 	switch {
 	case before != nil:

@@ -137,7 +137,7 @@ func applyPlain(
 	case *v1alpha1.TalosCluster:
 		warnings, err = (&clusterValidator{configs: configs, reader: server}).validate(ctx, before.Cluster, o)
 	case *v1alpha1.TalosMachine:
-		v := &machineValidator{configs: configs, reader: server, machines: server}
+		v := &machineValidator{configs: configs, reader: server}
 		warnings, err = v.validateConfig(ctx, before.Machines[o.GetName()], o)
 	}
 	return warnings, errors.Join(err, client.IgnoreNotFound(server.Delete(ctx, o)), server.Create(ctx, o))

@@ -29,8 +29,8 @@ type machineValidator struct {
 	configs *validation.Validator
 	reader  client.Reader
 	survey  objectSurveyor
-	// machines lists the TalosMachines of a cluster.
-	machines client.Reader
+	// cache lists the TalosMachines of a cluster. If it is nil, reader does.
+	cache *survey.Indexed
 	// findDuplicates returns the names of other TalosMachines that refer to the same machine.
 	findDuplicates func(context.Context, *v1alpha1.TalosMachine) ([]string, error)
 }

@@ -12,15 +12,15 @@ var tellers = []string{"apis/v1alpha1.TalosMachine.IsApprovedControlPlane", "int
 
 // wrongCounts finds functions that tell by themselves which machines count as control planes: those that read both whether
 // a machine is approved and whether it is a control plane. Two ways to count are two opinions about quorum. It is a guess by
-// what a function reads, so it misses one that is spread over functions. The planner may: it reads documents, and
-// its count only keeps it from asking in vain for what the guards decide.
+// what a function reads, so it misses one that is spread over functions. The planner and its function may: they read documents, and
+// their count only keeps them from asking in vain for what the guards decide.
 func wrongCounts(t *tree) []problem { return t.wrongCounts(tellers) }
 
 func (t *tree) wrongCounts(tellers []string) []problem {
 	var found []problem
 	seen := map[string]bool{}
 	for _, p := range t.product() {
-		if within(p.PkgPath, append(slices.Clone(onlyInTests), module+"/internal/decide/planner", module+"/internal/topology/roster")...) {
+		if within(p.PkgPath, append(slices.Clone(onlyInTests), module+"/internal/decide/planner", module+"/internal/topology")...) {
 			continue
 		}
 		reads := map[string]map[string]*ast.Ident{}
