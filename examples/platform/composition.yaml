@@ -247,3 +247,20 @@ spec:
                   apiVersion: kubernetes.m.crossplane.io/v1alpha1
                   kind: ProviderConfig
                   resourceSelector: {matchControllerRef: true}
+
+          # This duplicate is required. When Crossplane deletes one of two Usages, such as the deletion guard of the topology, it can
+          # suspend the other one until its next poll.
+          - name: providerconfig-uses-topology-again
+            base:
+              apiVersion: protection.crossplane.io/v1beta1
+              kind: Usage
+              spec:
+                replayDeletion: true
+                of:
+                  apiVersion: topology.ichor.maesh.dev/v1alpha1
+                  kind: TalosTopology
+                  resourceSelector: {matchControllerRef: true}
+                by:
+                  apiVersion: kubernetes.m.crossplane.io/v1alpha1
+                  kind: ProviderConfig
+                  resourceSelector: {matchControllerRef: true}
