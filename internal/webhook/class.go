@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"path"
 	"slices"
 
@@ -125,12 +124,7 @@ func denyClassResourceWrite(_ context.Context, r admission.Request) admission.Re
 
 func denyAdoption(_ context.Context, r admission.Request) admission.Response {
 	return asInvalid(admission.Denied(fmt.Sprintf("%s %q already exists and was not created from TalosMachineClass %q, so the topology "+
-		"cannot trust the address that it reports. Delete the object, or use another name for the topology or the pool",
-		r.Kind.Kind, r.Name, classOf(r))))
-}
-
-// asInvalid gives a denial the status reason Invalid. After any other error, Crossplane does not apply the remaining composed resources.
-func asInvalid(r admission.Response) admission.Response {
-	r.Result.Code, r.Result.Reason = http.StatusUnprocessableEntity, metav1.StatusReasonInvalid
-	return r
+		"cannot trust the address that it reports. If it is part of a running VM, add the label %s to it by hand. Otherwise, "+
+		"delete the object, or use another name for the topology or the pool",
+		r.Kind.Kind, r.Name, classOf(r), topology.LabelClass)))
 }

@@ -253,7 +253,7 @@ func TestCompositionCannotAdoptExistingVM(t *testing.T) {
 	for _, o := range []*unstructured.Unstructured{unlabeled, inherited(ns, "inherited")} {
 		expectAdmitted(t, local.Create(t.Context(), o))
 		err := apply(t, api, compositionManager, newVM(ns, o.GetName()))
-		expectRefusal(t, err, o.GetName(), "already exists", "Delete")
+		expectRefusal(t, err, o.GetName(), "already exists", "add the label", "delete the object")
 		if !kerrors.IsInvalid(err) {
 			t.Errorf("the reason is %q, want Invalid so that Crossplane applies the other resources", kerrors.ReasonForError(err))
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -50,6 +51,17 @@ func TestMachinePolicy(t *testing.T) {
 		api.Patch(t.Context(), before.DeepCopy(), merge(`{"spec":{"forProvider":{"address":"203.0.113.67"}}}`)),
 		"MachineNotAllowed",
 	)
+
+	// Crossplane applies the other resources of a topology, and its status, only after the reason Invalid.
+	for manager, wantInvalid := range map[string]bool{compositionManager: true, "kubectl": false} {
+		created := api.Create(t.Context(), newMachine(ns, "composed", at("203.0.113.68")), client.FieldOwner(manager))
+		patched := api.Patch(t.Context(), before.DeepCopy(), merge(`{"spec":{"forProvider":{"address":"203.0.113.67"}}}`), client.FieldOwner(manager))
+		for _, err := range []error{created, patched} {
+			if expectRefusal(t, err, "MachineNotAllowed"); kerrors.IsInvalid(err) != wantInvalid {
+				t.Errorf("the field manager %s gets the reason %q", manager, kerrors.ReasonForError(err))
+			}
+		}
+	}
 
 	broken := site.DeepCopy()
 	broken.Spec.MachinePolicy.Addresses = []string{"198.51.100.0"}

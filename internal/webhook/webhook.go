@@ -23,11 +23,12 @@ import (
 func Setup(mgr ctrl.Manager, reader client.Reader) error {
 	s, j := survey.NewWith(reader, nil, clock.RealClock{}), validation.New(configMapsIn(reader))
 	machines := newMachineWebhook(survey.Index(mgr.GetClient(), mgr.GetFieldIndexer()), reader, s, j)
-	err := ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosMachine{}).WithValidator(machines).Complete()
+	err := ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosMachine{}).WithValidator(composedValidator[*v1alpha1.TalosMachine]{machines}).Complete()
 	if err != nil {
 		return fmt.Errorf("cannot set up the TalosMachine webhook: %w", err)
 	}
-	err = ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosCluster{}).WithValidator(&clusterValidator{configs: j, reader: reader}).Complete()
+	err = ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosCluster{}).
+		WithValidator(composedValidator[*v1alpha1.TalosCluster]{&clusterValidator{configs: j, reader: reader}}).Complete()
 	if err != nil {
 		return fmt.Errorf("cannot set up the TalosCluster webhook: %w", err)
 	}

@@ -148,7 +148,8 @@ var classAdmissionStories = []story{
 		begin: withClass(func(w *world, _ string) { w.foreignVM = cluster + "-" + firstVM }),
 		told:  refusal, ends: hasRunningVMs,
 		ways: []follow{
-			{words: "Delete the object", do: func(w *world, _ string) { w.foreignVM = "" }},
+			{words: "add the label", do: func(w *world, _ string) { w.foreignVM = "" }},
+			{words: "delete the object", do: func(w *world, _ string) { w.foreignVM = "" }},
 			{words: "use another name", do: editingPool(func(p *topologyv1.Pool) { p.Name = "other" })},
 		},
 	},
