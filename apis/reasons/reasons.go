@@ -104,6 +104,8 @@ const (
 	Reverted = "Reverted"
 	// WaitingForTurn means that other machines are ahead of this machine in the rollout order.
 	WaitingForTurn = "WaitingForTurn"
+	// AwaitingReplacement means that the machine has passed the checks of a Talos upgrade, and its topology replaces its VM.
+	AwaitingReplacement = "AwaitingReplacement"
 	// RolloutPaused means that spec.forProvider.rollout.paused of the TalosCluster blocks all disruptions. It is also a reason of Removal.
 	RolloutPaused = "RolloutPaused"
 	// RolloutStopped means that a machine was removed before it became healthy with this change. The rollout continues when the spec changes

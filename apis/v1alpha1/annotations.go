@@ -32,6 +32,10 @@ const (
 	// TalosCluster to a new value.
 	AnnotationFailedChange = Group + "/failed-change"
 
+	// AnnotationRemovedMachines on a TalosCluster lists the UIDs of the last TalosMachines from a class whose removal was completed,
+	// separated by commas. The provider writes it, and a topology deletes a VM only after this confirmation.
+	AnnotationRemovedMachines = Group + "/removed-machines"
+
 	// AnnotationOperationRecord on a TalosOperation records its progress, as an OperationRecord in JSON. The provider writes it. An
 	// operation that is restored from a backup without this annotation starts again.
 	AnnotationOperationRecord = Group + "/operation-record"

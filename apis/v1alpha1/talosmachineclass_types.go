@@ -54,7 +54,68 @@ type TalosMachineClassSpec struct {
 	// it does not upgrade existing clusters. Default: each topology must set spec.versions.
 	// +optional
 	Versions *ClusterVersions `json:"versions,omitempty"`
+
+	// Network specifies the networks of a topology that uses the class for its control plane and has no spec.network. Changing it does
+	// not affect existing clusters. Default: the defaults of a topology.
+	// +optional
+	Network *ClusterNetwork `json:"network,omitempty"`
+
+	// FailureDomains lists the hosts, racks or zones that fail independently. Each new VM gets the least used one of its pool or control
+	// plane, as machine.failureDomain and as the topology.kubernetes.io/zone label of its Node. VMs outside of a list that is not empty
+	// are replaced. Default: none.
+	// +optional
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MaxLength=63
+	// +kubebuilder:validation:items:Pattern=`^[0-9A-Za-z]([-0-9A-Za-z._]*[0-9A-Za-z])?$`
+	FailureDomains []string `json:"failureDomains,omitempty"`
+
+	// Addresses lists IPv4 ranges, such as 192.0.2.10-192.0.2.99, with at most 4096 addresses in total. Each new VM gets one address as
+	// machine.address, and the template must pass it to the guest. No two VMs of a management cluster get the same address. VMs outside of
+	// a list that is not empty are replaced. Default: none.
+	// +optional
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MaxLength=31
+	Addresses []string `json:"addresses,omitempty"`
+
+	// ConfigPatches are applied to each machine in order, after the patches of its topology. A change is rolled out to the existing
+	// machines. Default: none.
+	// +optional
+	// +kubebuilder:validation:MaxItems=16
+	ConfigPatches []ClassPatch `json:"configPatches,omitempty"`
+
+	// Extensions lists the official system extensions that each machine must have. Include all extensions of the boot image. A topology
+	// can add extensions, but cannot set installer.image or installer.schematic. A change reinstalls Talos. Default: none.
+	// +optional
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=32
+	// +kubebuilder:validation:items:MaxLength=128
+	// +kubebuilder:validation:items:Pattern=`^([0-9a-z][0-9a-z._-]*/)?[0-9a-z][0-9a-z._-]*$`
+	Extensions []string `json:"extensions,omitempty"`
 }
+
+// A ClassPatch is a configuration patch for the machines of a class.
+type ClassPatch struct {
+	// Scope selects the machines that the patch applies to: All, ControlPlane or Worker. Default: All.
+	// +optional
+	Scope PatchScope `json:"scope,omitempty"`
+
+	// Inline is the text of the patch, with the same expressions as vm.template. The patches of a class can have 32 KiB in total. They
+	// are not confidential. Required.
+	// +kubebuilder:validation:MinLength=1
+	Inline string `json:"inline"`
+}
+
+// A TalosUpgradeMethod specifies how the VMs of a class get a new Talos version.
+// +kubebuilder:validation:Enum=InPlace;Replace
+type TalosUpgradeMethod string
+
+// Methods of a Talos upgrade.
+const (
+	TalosUpgradeInPlace TalosUpgradeMethod = "InPlace"
+	TalosUpgradeReplace TalosUpgradeMethod = "Replace"
+)
 
 // ParameterType is the type of a class parameter.
 // +kubebuilder:validation:Enum=string;integer
@@ -109,9 +170,10 @@ type ClassParameter struct {
 // ClassVM describes the resource that creates one machine.
 type ClassVM struct {
 	// Template is one namespaced resource of another provider, or a composite resource. It must not set a name or a namespace. Strings can
-	// contain CEL expressions as `${...}`, with the variables machine (name, role, pool), cluster (name, namespace) and params. A string
-	// that is a single expression takes the type of its result. Write `$${` for a literal `${`. If the rendered template changes, the VMs
-	// are replaced one at a time. Required.
+	// contain CEL expressions as `${...}`, with the variables machine (name, role, pool, failureDomain, address), cluster (name, namespace,
+	// talosVersion) and params. talosVersion is the version of the cluster when the VM is created. A string that is a single expression
+	// takes the type of its result. Write `$${` for a literal `${`. If the rendered template changes, the VMs are replaced one at a time.
+	// Required.
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Template runtime.RawExtension `json:"template"`
 
@@ -121,6 +183,11 @@ type ClassVM struct {
 	// machine is removed without an acknowledgement. Default: false.
 	// +optional
 	DestroysDisk bool `json:"destroysDisk,omitempty"`
+
+	// TalosUpgrade specifies the effect of a new versions.talos. InPlace upgrades the running VMs. Replace creates a new VM for each
+	// machine, after the same checks and in the same order, and requires cluster.talosVersion in the template. Default: InPlace.
+	// +optional
+	TalosUpgrade TalosUpgradeMethod `json:"talosUpgrade,omitempty"`
 
 	// AddressTimeout is how long a new VM may have no address before the topology reports a problem. The VM is not deleted. Default: 10m.
 	// +optional
@@ -133,10 +200,12 @@ type ClassVM struct {
 // VMExpressions are CEL expressions that read the state of a VM from the variable object. An expression that refers to a missing field
 // has no result yet.
 type VMExpressions struct {
-	// Address returns the address of the machine's Talos API, such as object.status.atProvider.ipv4Address. Required.
+	// Address returns the address of the machine's Talos API, such as object.status.atProvider.ipv4Address. Required unless the class
+	// has addresses. Default: machine.address.
+	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=2048
-	Address string `json:"address"`
+	Address string `json:"address,omitempty"`
 
 	// UUID returns the SMBIOS UUID of the machine. Only a machine with that UUID receives the configuration. Default: the provider pins the
 	// UUID that the machine reports.

@@ -1,4 +1,5 @@
 # A complete cluster from two counts and a class name. The class supplies the VMs, the install disk, the versions and the endpoint.
+# To use another class in this directory, replace proxmox with kubevirt or hetzner.
 apiVersion: topology.ichor.maesh.dev/v1alpha1
 kind: TalosTopologyClaim
 metadata:

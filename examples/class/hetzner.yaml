@@ -1,11 +1,13 @@
-# Creates Talos servers and a load balancer on Hetzner Cloud. hetzner-claim.yaml uses this class.
+# Creates Talos servers and a load balancer on Hetzner Cloud.
 #
 # This example was not run on Hetzner Cloud. It follows the CRD schemas of miaits/provider-hetzner at commit 808d93c, which is generated
 # from version 1.59.0 of the hcloud Terraform provider.
 #
 # Prerequisites:
 # - A ClusterProviderConfig of the Hetzner provider, named default.
-# - A snapshot of the Image Factory's hcloud disk image, with the Talos version in spec.versions.
+# - The HetznerServer kind from hetzner-server.yaml.
+# - A snapshot of the Image Factory's hcloud disk image for each Talos version in use. If the image has extensions, list them in
+#   spec.extensions.
 # - A firewall without inbound rules. NEVER create these servers without it: any host that can reach port 50000 can configure a machine in
 #   maintenance mode. The public address is only for outbound traffic.
 # - A private network for each team, here 10.0.0.0/16, with a subnet in eu-central. The management cluster must be in this network or
@@ -23,36 +25,56 @@ spec:
     kubernetes: v1.35.4
   install:
     disk: /dev/sda
+  failureDomains: [fsn1, nbg1, hel1] # The locations of the network zone eu-central.
   parameters:
     - {name: serverType, type: string, default: cpx22, enum: [cpx22, cpx32, cpx42]}
-    - {name: location, type: string, default: fsn1, enum: [fsn1, nbg1, hel1]}
+  # The firewall blocks the public addresses, so the kubelet, etcd and Flannel must use the private network.
+  # A cluster that is created with Talos 1.14 needs a second class, with nodeIP in a KubeNodeConfig and extraArgs in a KubeFlannelCNIConfig.
+  configPatches:
+    - inline: |
+        machine:
+          kubelet:
+            nodeIP:
+              validSubnets: [10.0.0.0/16]
+    - scope: ControlPlane
+      inline: |
+        cluster:
+          etcd:
+            advertisedSubnets: [10.0.0.0/16]
+    # This patch overrides network.cni of a topology. Delete it if your teams install another CNI.
+    - scope: ControlPlane
+      inline: |
+        cluster:
+          network:
+            cni:
+              name: flannel
+              flannel:
+                extraArgs: [--iface-can-reach=10.0.0.1]
   vm:
     template:
-      apiVersion: server.hetzner.m.crossplane.io/v1alpha1
-      kind: Server
+      apiVersion: platform.example.org/v1alpha1
+      kind: HetznerServer
       spec:
-        providerConfigRef: {kind: ClusterProviderConfig, name: default}
-        forProvider:
-          name: ${machine.name}.${cluster.namespace}
-          serverType: ${params.serverType}
-          location: ${params.location}
-          # The server boots from a copy of the snapshot. Without userData, Talos starts in maintenance mode.
-          image: "1000001" # CHANGE-ME: the ID of the snapshot
-          # The firewall is part of the create request, so it applies before the first boot. A FirewallAttachment would apply too late.
-          firewallIds: [1000002] # CHANGE-ME: the ID of the firewall
-          publicNet:
-            - {ipv4Enabled: true, ipv6Enabled: false}
-          network:
-            - networkId: 1000003 # CHANGE-ME: the ID of the network
-              aliasIps: []
-          labels:
-            namespace: ${cluster.namespace}
-            cluster: ${cluster.name}
-            role: ${machine.role}
+        # With LateInitialize, the provider would copy observed values into the spec, and then try to enforce them.
+        managementPolicies: [Observe, Create, Update, Delete]
+        name: ${machine.name}.${cluster.namespace}
+        serverType: ${params.serverType}
+        location: ${machine.failureDomain}
+        # CHANGE-ME: the snapshot ID of each Talos version. Add a version before a cluster uses it, and keep the earlier ones.
+        image: "${{'v1.13.9': '1000001'}[cluster.talosVersion]}"
+        firewallId: 1000002 # CHANGE-ME: the ID of the firewall
+        networkId: 1000003 # CHANGE-ME: the ID of the network
+        labels:
+          namespace: ${cluster.namespace}
+          cluster: ${cluster.name}
+          role: ${machine.role}
     # The private address. A server does not report its UUID.
-    address: object.status.atProvider.network[0].ip
-    hardwareAddress: object.status.atProvider.network[0].macAddress
-    ready: object.status.atProvider.status == 'running'
+    address: object.status.address
+    hardwareAddress: object.status.macAddress
+    ready: object.status.state == 'running'
+    error: >-
+      (object.status.?serverConditions.orValue([]) + object.status.?networkConditions.orValue([]) + object.status.?conditions.orValue([]))
+        .filter(c, c.type in ['Synced', 'LastAsyncOperation'] && c.status == 'False').map(c, c.?message.orValue(c.reason))[0]
     destroysDisk: true
   # The load balancer publishes only the Kubernetes API. It finds the control plane nodes by their labels.
   endpoint:
@@ -62,6 +84,8 @@ spec:
           apiVersion: loadbalancer.hetzner.m.crossplane.io/v1alpha1
           kind: Balancer
           spec:
+            # LateInitialize would copy the label selector target into this spec, where it is invalid and prevents the deletion.
+            managementPolicies: [Observe, Create, Update, Delete]
             providerConfigRef: {kind: ClusterProviderConfig, name: default}
             forProvider:
               name: ${cluster.name}.${cluster.namespace}
@@ -72,6 +96,7 @@ spec:
           apiVersion: loadbalancer.hetzner.m.crossplane.io/v1alpha1
           kind: BalancerNetwork
           spec:
+            managementPolicies: [Observe, Create, Update, Delete]
             providerConfigRef: {kind: ClusterProviderConfig, name: default}
             forProvider:
               loadBalancerIdRef:
@@ -82,6 +107,7 @@ spec:
           apiVersion: loadbalancer.hetzner.m.crossplane.io/v1alpha1
           kind: BalancerService
           spec:
+            managementPolicies: [Observe, Create, Update, Delete]
             providerConfigRef: {kind: ClusterProviderConfig, name: default}
             forProvider:
               loadBalancerIdRef:
@@ -96,6 +122,7 @@ spec:
           apiVersion: loadbalancer.hetzner.m.crossplane.io/v1alpha1
           kind: BalancerTarget
           spec:
+            managementPolicies: [Observe, Create, Update, Delete]
             providerConfigRef: {kind: ClusterProviderConfig, name: default}
             forProvider:
               loadBalancerIdRef:

@@ -1,13 +1,14 @@
-# Creates Talos VMs with KubeVirt, in the management cluster and in the namespace of the claim. kubevirt-claim.yaml uses this class.
+# Creates Talos VMs with KubeVirt, in the management cluster and in the namespace of the claim.
 #
-# This example was not run on KubeVirt. It follows the CRD schema of KubeVirt v1.9.0.
+# This example was not run on KubeVirt. It follows the CRD schemas of KubeVirt v1.9.0 and of ExternalDNS v0.22.0.
 #
 # Prerequisites:
-# - KubeVirt, the Containerized Data Importer, a default StorageClass, and a CNI that supports the bridge binding.
-# - A NetworkPolicy that admits only the VMs of the namespace and the provider's pods to port 50000. Any pod that can reach this port can
-#   configure a machine in maintenance mode.
-# - Tenants must not be able to write pods, Services or EndpointSlices in the namespace, because they determine the address of a VM.
-# - No addresses in the machine policy, because such a policy refuses host names.
+# - KubeVirt, the Containerized Data Importer, Multus, and a default StorageClass with volumes in each zone.
+# - A private layer 2 network for each team, here 192.0.2.0/24, with a route from the provider's pods. Any host that can reach port 50000
+#   can configure a machine in maintenance mode, and NetworkPolicies do not apply to this network.
+# - A NetworkAttachmentDefinition for that network, without IPAM, in a namespace that tenants cannot write.
+# - ExternalDNS with --source=crd.
+# - The policy in namespace-protection.yaml. Deleting the Namespace destroys the VMs and their disks, even without allow-delete.
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachineClass
 metadata:
@@ -21,6 +22,8 @@ spec:
     kubernetes: v1.35.4
   install:
     disk: /dev/vda
+  failureDomains: [zone-a, zone-b, zone-c] # Values of topology.kubernetes.io/zone on the Nodes of the management cluster.
+  addresses: [192.0.2.100-192.0.2.199] # No DHCP server may assign these addresses.
   parameters:
     - {name: cpus, type: integer, default: 2, minimum: 2, maximum: 16}
     - {name: memoryGiB, type: integer, default: 4, minimum: 2, maximum: 64}
@@ -38,7 +41,7 @@ spec:
             spec:
               source:
                 http:
-                  url: https://factory.talos.dev/image/376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba/v1.13.9/metal-amd64.qcow2
+                  url: https://factory.talos.dev/image/376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba/${cluster.talosVersion}/nocloud-amd64.qcow2
               storage:
                 resources:
                   requests:
@@ -49,8 +52,20 @@ spec:
               example.org/cluster: ${cluster.name}
               example.org/role: ${machine.role}
           spec:
-            hostname: ${machine.name}
-            subdomain: ${cluster.name}-endpoint-vms # The headless Service below.
+            nodeSelector:
+              topology.kubernetes.io/zone: ${machine.failureDomain}
+            # Separates the VMs of one role within a zone. A required rule would block a replacement in a zone with one host.
+            affinity:
+              podAntiAffinity:
+                preferredDuringSchedulingIgnoredDuringExecution:
+                  - weight: 100
+                    podAffinityTerm:
+                      topologyKey: kubernetes.io/hostname
+                      labelSelector:
+                        matchLabels:
+                          example.org/cluster: ${cluster.name}
+                          example.org/role: ${machine.role}
+            evictionStrategy: LiveMigrateIfPossible
             domain:
               cpu:
                 cores: ${params.cpus}
@@ -61,55 +76,51 @@ spec:
                 disks:
                   - name: system
                     disk: {bus: virtio}
+                  - name: cloudinit
+                    disk: {bus: virtio}
                 interfaces:
-                  # The guest gets the address of its pod. With masquerade, all nodes would have the same address.
-                  - name: default
+                  - name: nodes
                     bridge: {}
+            # The VM has no pod network. A pod address changes with each restart, and etcd members need stable addresses.
             networks:
-              - name: default
-                pod: {}
+              - name: nodes
+                multus: {networkName: vm-networks/team-a} # CHANGE-ME: the NetworkAttachmentDefinition
             volumes:
               - name: system
                 dataVolume:
                   name: ${machine.name}
-            readinessProbe:
-              tcpSocket:
-                port: "${machine.role == 'controlplane' ? 6443 : 50000}"
-    # Only the VirtualMachineInstance reports an IP address, so use the DNS name of the VM's pod.
-    address: >-
-      [object.spec.template.spec.hostname, object.spec.template.spec.subdomain, object.metadata.namespace, 'svc'].join('.')
+              # Talos reads the address from this volume at each boot. It ignores a cloud-config, and starts in maintenance mode.
+              - name: cloudinit
+                cloudInitNoCloud:
+                  userData: "#cloud-config\n"
+                  networkData: |
+                    version: 2
+                    ethernets:
+                      eth0:
+                        addresses: ["${machine.address}/24"]
+                        gateway4: 192.0.2.1
+                        nameservers:
+                          addresses: [192.0.2.1]
     uuid: object.spec.template.spec.domain.firmware.uuid # KubeVirt sets this field when the VM is created.
-    # status.ready follows the readiness probe, which succeeds on a control plane node only after the node has joined.
     ready: object.status.printableStatus == 'Running'
     error: >-
       (object.status.?conditions.orValue([]).filter(c, c.type == 'Failure' && c.status == 'True').map(c, c.message) +
         [object.status.printableStatus].filter(s, s.contains('Err') || s.endsWith('BackOff')))[0]
     destroysDisk: true
-  # The VMs need the Service vms, so use this class for the control plane too, and do not set an endpoint in the claim.
+  # One DNS name for each cluster, with an A record for each control plane node.
   endpoint:
     resources:
-      - name: vms
+      - name: dns
         template:
-          apiVersion: v1
-          kind: Service
+          apiVersion: externaldns.k8s.io/v1alpha1
+          kind: DNSEndpoint
           spec:
-            clusterIP: None
-            publishNotReadyAddresses: true
-            selector:
-              example.org/cluster: ${cluster.name}
-      - name: api
-        template:
-          apiVersion: v1
-          kind: Service
-          spec:
-            type: LoadBalancer
-            selector:
-              example.org/cluster: ${cluster.name}
-              example.org/role: controlplane
-            ports:
-              - {name: kubernetes, protocol: TCP, port: 6443}
-    # Without a load balancer, use the type ClusterIP and resources.api.spec.clusterIP. Only the management cluster can reach that address.
-    url: "'https://' + resources.api.status.loadBalancer.ingress[0].ip + ':6443'"
+            endpoints:
+              - dnsName: ${cluster.name}.${cluster.namespace}.k8s.example.org
+                recordType: A
+                recordTTL: 30
+                targets: ${controlPlaneAddresses}
+    url: "'https://' + resources.dns.spec.endpoints[0].dnsName + ':6443'"
 ---
 # Crossplane has access to the kinds of its providers, but needs a role for any other kind.
 apiVersion: rbac.authorization.k8s.io/v1
@@ -122,6 +133,6 @@ rules:
   - apiGroups: [kubevirt.io]
     resources: [virtualmachines]
     verbs: [get, list, watch, create, update, patch, delete]
-  - apiGroups: [""]
-    resources: [services]
+  - apiGroups: [externaldns.k8s.io]
+    resources: [dnsendpoints]
     verbs: [get, list, watch, create, update, patch, delete]

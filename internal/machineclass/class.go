@@ -3,6 +3,7 @@
 package machineclass
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -70,13 +71,13 @@ type Machine struct {
 	Role v1alpha1.MachineRole
 	// Pool is empty for a control plane node.
 	Pool string
+	// FailureDomain and Address are empty unless the class assigns them. TalosVersion is the version that the VM is created with.
+	FailureDomain, Address, TalosVersion string
 }
 
 // RenderVM returns the VM of a machine, without a name and a namespace.
 func (u *Use) RenderVM(m Machine) (map[string]any, error) {
-	object, err := render(u.Class.Spec.VM.Template, vmScope, u.variables(varMachine, map[string]any{
-		"name": u.cluster + "-" + m.Name, "role": string(m.Role), "pool": m.Pool,
-	}))
+	object, err := render(u.Class.Spec.VM.Template, vmScope, u.machineVariables(m))
 	if err != nil {
 		return nil, fmt.Errorf("cannot render spec.vm.template of TalosMachineClass %q: %w", u.Class.GetName(), err)
 	}
@@ -102,6 +103,21 @@ func (u *Use) EndpointURL(resources map[string]any) (string, error) {
 // variables returns the variables that all templates have, and one more.
 func (u *Use) variables(name string, value any) map[string]any {
 	return map[string]any{varCluster: map[string]any{"name": u.cluster, "namespace": u.namespace}, varParams: u.params, name: value}
+}
+
+// machineVariables returns the variables of a VM template and of a patch.
+func (u *Use) machineVariables(m Machine) map[string]any {
+	all := u.variables(varMachine, map[string]any{
+		"name": u.cluster + "-" + m.Name, "role": string(m.Role), "pool": m.Pool, fieldDomain: m.FailureDomain, fieldAddress: m.Address,
+	})
+	all[varCluster] = map[string]any{"name": u.cluster, "namespace": u.namespace, fieldVersion: m.TalosVersion}
+
+	return all
+}
+
+// HasImage reports whether the VMs of a class depend on the Talos version.
+func HasImage(class *v1alpha1.TalosMachineClass) bool {
+	return bytes.Contains(class.Spec.VM.Template.Raw, []byte(fieldVersion))
 }
 
 // Revision returns a digest of a rendered VM and the name of its class. A VM whose revision changes is replaced, so the result must stay

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,9 +20,11 @@ import (
 
 // An exampleCase describes a class in examples/class. The states follow the schemas of the providers that the examples name.
 type exampleCase struct {
-	class, claim string
+	class string
 	// rendered lists fragments of the JSON of a control plane VM and of the endpoint resources.
 	rendered []string
+	// patches and controlPlanePatches list fragments of the patches of all machines, and of control plane nodes only.
+	patches, controlPlanePatches []string
 	// starting, running and failed are merged into the rendered VM.
 	starting, running, failed string
 	want                      planner.Report
@@ -30,57 +34,60 @@ type exampleCase struct {
 }
 
 const (
-	exampleUUID   = "3f0c8e52-7b1d-4a69-9c35-d2e8a4b7f610"
-	exampleFailed = `status: {conditions: [{type: LastAsyncOperation, status: "False", reason: AsyncCreateFailure, message: no capacity}]}`
+	exampleUUID     = "3f0c8e52-7b1d-4a69-9c35-d2e8a4b7f610"
+	exampleFailure  = `[{type: LastAsyncOperation, status: "False", reason: AsyncCreateFailure, message: no capacity}]`
+	examplePolicies = `"managementPolicies":["Observe","Create","Update","Delete"]`
 )
 
 var exampleCases = []exampleCase{{
-	class: "proxmox", claim: "claim",
-	rendered: []string{`"bootOrder":["scsi0","ide2"]`, `"dedicated":4096`, `"targets":["192.0.2.11","192.0.2.12"]`},
+	class: "proxmox",
+	rendered: []string{
+		`"nodeName":"pve2"`, `"address":"192.0.2.10/24"`, `talos-v1.13.9-nocloud-amd64.iso`, `"agent":[{"enabled":false}]`, examplePolicies,
+		`"bootOrder":["scsi0","ide3"]`, `"dedicated":4096`, `"targets":["192.0.2.11","192.0.2.12"]`,
+	},
 	starting: `
 status:
   atProvider:
+    started: false
     smbios: [{uuid: ` + exampleUUID + `}]
-    networkDevice: [{macAddress: "BC:24:11:00:53:01"}]
-    macAddresses: ["00:00:00:00:00:00", "BC:24:11:00:53:01"]
-    ipv4Addresses: [[127.0.0.1], []]`,
+    networkDevice: [{macAddress: "BC:24:11:00:53:01"}]`,
 	running: `
 status:
   atProvider:
+    started: true
     smbios: [{uuid: ` + exampleUUID + `}]
-    networkDevice: [{macAddress: "BC:24:11:00:53:01"}]
-    networkInterfaceNames: [lo, bond0, flannel.1, ens18, cni0]
-    macAddresses: ["00:00:00:00:00:00", "3A:00:00:00:00:01", "3A:00:00:00:00:02", "BC:24:11:00:53:01", "3A:00:00:00:00:03"]
-    ipv4Addresses: [[127.0.0.1, 169.254.116.108], [], [10.244.0.0], [192.0.2.11, 192.0.2.50], [10.244.0.1]]`,
-	want:   planner.Report{Address: "192.0.2.11", UUID: exampleUUID, HardwareAddress: "bc:24:11:00:53:01"},
-	failed: exampleFailed, wantError: "no capacity",
+    networkDevice: [{macAddress: "BC:24:11:00:53:01"}]`,
+	want:   planner.Report{Address: "192.0.2.10", UUID: exampleUUID, HardwareAddress: "bc:24:11:00:53:01"},
+	failed: `status: {conditions: ` + exampleFailure + `}`, wantError: "no capacity",
 	wantURL: "https://prod.team-a.k8s.example.org:6443",
 }, {
-	class: "kubevirt", claim: "kubevirt-claim",
-	rendered: []string{`"storage":"40Gi"`, `"tcpSocket":{"port":6443}`, `"example.org/role":"controlplane"`},
+	class: "kubevirt",
+	rendered: []string{
+		`"topology.kubernetes.io/zone":"zone-b"`, `192.0.2.100/24`, `/v1.13.9/nocloud-amd64.qcow2`,
+		`"storage":"40Gi"`, `"example.org/role":"controlplane"`, `"targets":["192.0.2.11","192.0.2.12"]`,
+	},
 	starting: `
-metadata: {namespace: team-a}
 spec: {template: {spec: {domain: {firmware: {uuid: ` + exampleUUID + `}}}}}
 status: {printableStatus: Provisioning}`,
 	running: `
-metadata: {namespace: team-a}
 spec: {template: {spec: {domain: {firmware: {uuid: ` + exampleUUID + `}}}}}
-status: {printableStatus: Running, created: true, conditions: [{type: Ready, status: "False"}]}`,
-	want:   planner.Report{Address: "dev-cp-1.dev-endpoint-vms.team-a.svc", UUID: exampleUUID},
+status: {printableStatus: Running, created: true, conditions: [{type: Ready, status: "True"}]}`,
+	want:   planner.Report{Address: "192.0.2.100", UUID: exampleUUID},
 	failed: `status: {printableStatus: ErrorUnschedulable}`, wantError: "ErrorUnschedulable",
-	endpoint: `api: {status: {loadBalancer: {ingress: [{ip: 192.0.2.10}]}}}`, wantURL: "https://192.0.2.10:6443",
+	wantURL: "https://prod.team-a.k8s.example.org:6443",
 }, {
-	class: "hetzner", claim: "hetzner-claim",
-	rendered: []string{`"firewallIds":[1000002]`, `"labelSelector":"namespace=team-a,cluster=web,role=controlplane"`},
-	starting: `status: {atProvider: {status: initializing, ipv4Address: 203.0.113.7}}`,
-	running: `
-status:
-  atProvider:
-    status: running
-    ipv4Address: 203.0.113.7
-    network: [{networkId: 1000003, ip: 10.0.1.2, macAddress: "86:00:00:00:53:01"}]`,
-	want:   planner.Report{Address: "10.0.1.2", HardwareAddress: "86:00:00:00:53:01"},
-	failed: exampleFailed, wantError: "no capacity",
+	class: "hetzner",
+	rendered: []string{
+		`"location":"nbg1"`, `"image":"1000001"`, `"firewallId":1000002`, examplePolicies,
+		`"labelSelector":"namespace=team-a,cluster=prod,role=controlplane"`,
+	},
+	patches:             []string{"validSubnets: [10.0.0.0/16]"},
+	controlPlanePatches: []string{"advertisedSubnets: [10.0.0.0/16]", "--iface-can-reach=10.0.0.1"},
+
+	starting: `status: {state: running, serverConditions: [{type: Synced, status: "True"}]}`,
+	running:  `status: {state: running, address: 10.0.1.2, macAddress: "86:00:00:00:53:01"}`,
+	want:     planner.Report{Address: "10.0.1.2", HardwareAddress: "86:00:00:00:53:01"},
+	failed:   `status: {serverConditions: ` + exampleFailure + `}`, wantError: "no capacity",
 	endpoint: `lb: {status: {atProvider: {ipv4: 203.0.113.10}}}`, wantURL: "https://203.0.113.10:6443",
 }}
 
@@ -119,8 +126,9 @@ func TestExampleClassesReadVMs(t *testing.T) {
 	for _, tc := range exampleCases {
 		t.Run(tc.class, func(t *testing.T) {
 			use, vm := renderExample(t, tc)
+			assigned := exampleMachine(use, v1alpha1.RoleControlPlane).Address
 			read := func(state string) planner.Report {
-				return machineclass.Read(use.Class.Spec.VM.VMExpressions, withExampleState(t, vm, state))
+				return machineclass.Read(use.Class.Spec.VM.VMExpressions, assigned, withExampleState(t, vm, state))
 			}
 			for _, state := range []string{"", tc.starting} {
 				if got := read(state); got.Waiting == "" || got.Error != "" {
@@ -137,45 +145,93 @@ func TestExampleClassesReadVMs(t *testing.T) {
 	}
 }
 
-func TestExampleClassesAreAllTested(t *testing.T) {
-	files, err := filepath.Glob(examplePath("*"))
-	if err != nil || len(files) != 2*len(exampleCases) {
-		t.Errorf("found the examples %v (%v), want one class and one claim for each of the %d cases", files, err, len(exampleCases))
+func TestExampleClassesRenderPatches(t *testing.T) {
+	for _, tc := range exampleCases {
+		t.Run(tc.class, func(t *testing.T) {
+			use, _ := renderExample(t, tc)
+			for _, role := range []v1alpha1.MachineRole{v1alpha1.RoleControlPlane, v1alpha1.RoleWorker} {
+				patches, err := use.RenderPatches(exampleMachine(use, role))
+				if err != nil {
+					t.Fatal(err)
+				}
+				for _, fragment := range slices.Concat(tc.patches, tc.controlPlanePatches) {
+					got := slices.ContainsFunc(patches, func(p v1alpha1.ConfigPatch) bool { return strings.Contains(p.Inline, fragment) })
+					if want := role == v1alpha1.RoleControlPlane || slices.Contains(tc.patches, fragment); got != want {
+						t.Errorf("the patches of a %s contain %q: %t, want %t", role, fragment, got, want)
+					}
+				}
+			}
+		})
 	}
 }
 
-// renderExample validates a class, checks that its claim may use it, and renders the first control plane VM.
+func TestExampleClassesSelectImageByVersion(t *testing.T) {
+	for _, tc := range exampleCases {
+		t.Run(tc.class, func(t *testing.T) {
+			use, vm := renderExample(t, tc)
+			machine := exampleMachine(use, v1alpha1.RoleControlPlane)
+			machine.TalosVersion = "v1.14.1"
+			// A class may have no image for a version, but must not use the image of another version.
+			if other, err := use.RenderVM(machine); err == nil && reflect.DeepEqual(other, vm) {
+				t.Errorf("the VM does not depend on the Talos version: %v", vm)
+			}
+		})
+	}
+}
+
+func TestExampleClassesAreAllTested(t *testing.T) {
+	files, err := filepath.Glob(examplePath("*"))
+	want := []string{examplePath("claim"), examplePath("hetzner-server"), examplePath("namespace-protection")}
+	for _, tc := range exampleCases {
+		want = append(want, examplePath(tc.class))
+	}
+	slices.Sort(want)
+	if err != nil || !slices.Equal(files, want) {
+		t.Errorf("found the examples %v (%v), want %v", files, err, want)
+	}
+}
+
+// renderExample validates a class, checks that the claim needs only its name to use it, and renders the first control plane VM.
 func renderExample(t *testing.T, tc exampleCase) (*machineclass.Use, map[string]any) {
 	t.Helper()
 	class, claim := &v1alpha1.TalosMachineClass{}, &topology.TalosTopology{}
 	if err := yaml.UnmarshalStrict(readExample(t, tc.class), class); err != nil {
 		t.Fatal(err)
 	}
-	if err := yaml.Unmarshal(readExample(t, tc.claim), claim); err != nil {
+	if err := yaml.Unmarshal(readExample(t, "claim"), claim); err != nil {
 		t.Fatal(err)
 	}
 	if err := machineclass.Validate(class); err != nil {
 		t.Fatal(err)
 	}
-	resolve := func(from topology.ClassSource) *machineclass.Use {
-		use, problem := machineclass.Resolve(class, from, claim.Namespace, claim.Name)
-		if problem != nil || from.Class != class.Name {
-			t.Fatalf("the claim uses the class %q, and cannot use %q: %v", from.Class, class.Name, problem)
-		}
-		return use
+	if s := class.Spec; s.Versions == nil || s.Endpoint == nil || len(s.FailureDomains) < 3 {
+		t.Fatal("the class must have versions, an endpoint and three failure domains")
 	}
-	for _, pool := range claim.Spec.Pools {
-		use := resolve(topology.ClassSource{Class: pool.From.Class, Parameters: pool.From.Parameters})
-		if _, err := use.RenderVM(machineclass.Machine{Name: pool.Name + "-1", Role: v1alpha1.RoleWorker, Pool: pool.Name}); err != nil {
-			t.Fatal(err)
-		}
+	use, problem := machineclass.Resolve(class, topology.ClassSource{Class: tc.class}, claim.Namespace, claim.Name)
+	if problem != nil {
+		t.Fatal(problem)
 	}
-	use := resolve(*claim.Spec.ControlPlanes.From)
-	vm, err := use.RenderVM(machineclass.Machine{Name: "cp-1", Role: v1alpha1.RoleControlPlane})
+	if _, err := use.RenderVM(exampleMachine(use, v1alpha1.RoleWorker)); err != nil {
+		t.Fatal(err)
+	}
+	vm, err := use.RenderVM(exampleMachine(use, v1alpha1.RoleControlPlane))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return use, vm
+}
+
+// exampleMachine returns a machine with the second failure domain, the first address and the Talos version of a class.
+func exampleMachine(use *machineclass.Use, role v1alpha1.MachineRole) machineclass.Machine {
+	s := use.Class.Spec
+	m := machineclass.Machine{Name: "cp-1", Role: role, FailureDomain: s.FailureDomains[1], TalosVersion: s.Versions.Talos}
+	if role == v1alpha1.RoleWorker {
+		m.Name, m.Pool = "workers-1", "workers"
+	}
+	if len(s.Addresses) > 0 {
+		m.Address, _, _ = strings.Cut(s.Addresses[0], "-")
+	}
+	return m
 }
 
 func examplePath(name string) string {

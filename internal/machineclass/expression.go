@@ -15,7 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/sandbox"
 )
 
-// Names of the CEL variables.
+// Names of the CEL variables, and of the fields that not every expression has.
 const (
 	varCluster       = "cluster"
 	varParams        = "params"
@@ -23,6 +23,8 @@ const (
 	varControlPlanes = "controlPlaneAddresses"
 	varResources     = "resources"
 	varObject        = "object"
+
+	fieldDomain, fieldAddress, fieldVersion = "failureDomain", "address", "talosVersion"
 )
 
 var (

@@ -151,6 +151,16 @@ func TestValidate(t *testing.T) {
 		"EndpointResource": {spec: "endpoint: {url: cluster.name, resources: [{name: a, template: {}}]}", want: "resources[0].template"},
 		"Default":          {spec: "parameters: [{name: a, default: 9}]", want: "has a default that is 9"},
 		"BoundsOfAString":  {spec: "parameters: [{name: a, type: string}]", want: "cannot have minimum or maximum"},
+		"NoAddress":        {spec: "vm: {address: ''}", want: "required in a class without spec.addresses"},
+		"AssignedAddress":  {spec: "{addresses: [192.0.2.1-192.0.2.1], vm: {address: '', template: {" + vm + ", spec: '${machine.address}'}}}"},
+		"NoRange":          {spec: "vm: {template: {" + vm + ", spec: '${machine.address}'}}", want: "machine.address does not exist"},
+		"ReversedRange":    {spec: "addresses: [192.0.2.9-192.0.2.1]", want: "must be a range"},
+		"PrefixAsRange":    {spec: "addresses: [192.0.2.0/24]", want: "must be a range"},
+		"HugeRange":        {spec: "addresses: [10.0.0.1-10.255.0.0]", want: "at most 4096"},
+		"NoDomains":        {spec: "configPatches: [{inline: 'a: ${machine.failureDomain}'}]", want: "configPatches[0].inline: machine.failureDomain"},
+		"HugePatch":        {spec: "configPatches: [{inline: a}, {inline: " + strings.Repeat("a", maxTemplate) + "}]", want: "larger than 32 KiB"},
+		"ReplaceNoImage":   {spec: "vm: {talosUpgrade: Replace}", want: "Replace requires cluster.talosVersion"},
+		"VersionInURL":     {spec: "endpoint: {url: cluster.talosVersion}", want: "cluster.talosVersion does not exist"},
 		"EscapingPattern":  {spec: "parameters: [{}, {}, {pattern: 'a)|(.*'}]", want: "invalid pattern"},
 	} {
 		t.Run(name, func(t *testing.T) { checkError(t, Validate(classWith(t, tc.spec)), tc.want) })
@@ -177,7 +187,7 @@ func TestRead(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if diff := cmp.Diff(tc.want, Read(e, parseYAML[map[string]any](t, tc.vm))); diff != "" {
+			if diff := cmp.Diff(tc.want, Read(e, "", parseYAML[map[string]any](t, tc.vm))); diff != "" {
 				t.Errorf("Read() (-want +got):\n%s", diff)
 			}
 		})

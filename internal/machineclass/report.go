@@ -20,9 +20,14 @@ var (
 // maxError limits the length of an error from another provider, because it is copied into the status of the topology.
 const maxError = 300
 
-// Read evaluates the expressions of a class on a VM.
-func Read(e v1alpha1.VMExpressions, vm map[string]any) planner.Report {
+// Read evaluates the expressions of a class on a VM. The assigned address applies if the class has no expression for the address.
+func Read(e v1alpha1.VMExpressions, assignedAddress string, vm map[string]any) planner.Report {
 	r, variables := planner.Report{}, map[string]any{varObject: vm}
+	if e.Address == "" {
+		if r.Address = assignedAddress; r.Address == "" {
+			r.Waiting = "it has no assigned address"
+		}
+	}
 
 	for _, field := range []struct {
 		name, expression string

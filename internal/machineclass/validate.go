@@ -27,8 +27,8 @@ func Validate(class *v1alpha1.TalosMachineClass) error {
 		}
 	}
 
-	if err := validateTemplate(s.VM.Template, vmScope, s.Parameters); err != nil {
-		return fmt.Errorf("spec.vm.template: %w", err)
+	if err := validateMachine(class); err != nil {
+		return err
 	}
 
 	for _, e := range [][2]string{
@@ -44,16 +44,45 @@ func Validate(class *v1alpha1.TalosMachineClass) error {
 	}
 
 	for i, r := range s.Endpoint.Resources {
-		if err := validateTemplate(r.Template, endpointScope, s.Parameters); err != nil {
+		if err := validateTemplate(r.Template, endpointScope, s); err != nil {
 			return fmt.Errorf("spec.endpoint.resources[%d].template: %w", i, err)
 		}
 	}
 
-	if err := validateExpression(s.Endpoint.URL, urlScope, s.Parameters); err != nil {
+	if err := validateExpression(s.Endpoint.URL, urlScope, s); err != nil {
 		return fmt.Errorf("spec.endpoint.url: %w", err)
 	}
 
 	return nil
+}
+
+// validateMachine checks the template of the VM, and the settings of its machine.
+func validateMachine(class *v1alpha1.TalosMachineClass) error {
+	s, size := class.Spec, 0
+	if err := validateTemplate(s.VM.Template, vmScope, s); err != nil {
+		return fmt.Errorf("spec.vm.template: %w", err)
+	}
+
+	for i, p := range s.ConfigPatches {
+		if _, err := validateText(p.Inline, vmScope, s); err != nil {
+			return fmt.Errorf("spec.configPatches[%d].inline: %w", i, err)
+		}
+
+		size += len(p.Inline)
+	}
+
+	switch {
+	case size > maxTemplate:
+		return fmt.Errorf("spec.configPatches: the patches are larger than %d KiB", maxTemplate>>10)
+	case s.VM.Address == "" && len(s.Addresses) == 0:
+		return errors.New("spec.vm.address: it is required in a class without spec.addresses")
+	case s.VM.TalosUpgrade == v1alpha1.TalosUpgradeReplace && !HasImage(class):
+		return errors.New("spec.vm.talosUpgrade: Replace requires cluster.talosVersion in spec.vm.template")
+	}
+
+	_, err := Addresses(class)
+
+	return err
 }
 
 func validateParameter(p v1alpha1.ClassParameter) error {
@@ -79,7 +108,7 @@ func validateParameter(p v1alpha1.ClassParameter) error {
 	return nil
 }
 
-func validateTemplate(template runtime.RawExtension, s *sandbox.Env, declared []v1alpha1.ClassParameter) error {
+func validateTemplate(template runtime.RawExtension, s *sandbox.Env, class v1alpha1.TalosMachineClassSpec) error {
 	if len(template.Raw) > maxTemplate {
 		return fmt.Errorf("it is larger than %d KiB", maxTemplate>>10)
 	}
@@ -89,22 +118,36 @@ func validateTemplate(template runtime.RawExtension, s *sandbox.Env, declared []
 		return err
 	}
 
-	_, err = replaceStrings(object, "", func(text string) (any, error) {
-		return substitute(text, func(expression string) (any, error) { return "", validateExpression(expression, s, declared) })
-	})
+	_, err = replaceStrings(object, "", func(text string) (any, error) { return validateText(text, s, class) })
 
 	return err
 }
 
+func validateText(text string, s *sandbox.Env, class v1alpha1.TalosMachineClassSpec) (any, error) {
+	return substitute(text, func(expression string) (any, error) { return "", validateExpression(expression, s, class) })
+}
+
 // validateExpression compiles an expression, and checks the fields that it selects from the variables with known fields.
-func validateExpression(expression string, s *sandbox.Env, declared []v1alpha1.ClassParameter) error {
+func validateExpression(expression string, s *sandbox.Env, class v1alpha1.TalosMachineClassSpec) error {
 	program, err := compile(expression, s)
 	if err != nil {
 		return err
 	}
 	fields := map[string][]string{varMachine: {"name", "role", "pool"}, varCluster: {"name", "namespace"}, varParams: {}}
-	for _, p := range declared {
+	for _, p := range class.Parameters {
 		fields[varParams] = append(fields[varParams], p.Name)
+	}
+
+	if s == vmScope {
+		fields[varCluster] = append(fields[varCluster], fieldVersion)
+	}
+
+	if len(class.FailureDomains) > 0 {
+		fields[varMachine] = append(fields[varMachine], fieldDomain)
+	}
+
+	if len(class.Addresses) > 0 {
+		fields[varMachine] = append(fields[varMachine], fieldAddress)
 	}
 
 	for _, e := range ast.MatchDescendants(ast.NavigateAST(program.Ast.NativeRep()), ast.KindMatcher(ast.SelectKind)) {

@@ -264,6 +264,7 @@ func SetSpecFacts(f *facts.Machine, m *v1alpha1.TalosMachine) {
 	f.RemoveUnreachable = p.Unreachable.Policy == v1alpha1.UnreachableRemoveMember
 	f.AcceptedUnwiped = strings.ToLower(notes[v1alpha1.AnnotationAcceptUnwipedDisk])
 	f.Disposable, f.HasVM = p.Reset.Disposable, notes[topology.AnnotationVM] != ""
+	f.ImageVersion = notes[topology.AnnotationImageVersion]
 	f.Rejoin = strings.ToLower(notes[v1alpha1.AnnotationRejoin])
 }
 

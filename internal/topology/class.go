@@ -74,16 +74,25 @@ func (in *Input) readClasses(req *fnv1.RunFunctionRequest) {
 	for _, listed := range roster.ClassGroups(in.Spec) {
 		g := Group{Group: listed}
 		if g.Use, g.Problem = in.resolveClass(req, listed); g.Use != nil {
-			g.IsUsable, g.Limit, g.Measure = true, g.Use.Class.Spec.MaxMachines, g.measure
+			g.Group.Group = roster.WithClass(listed.Group, g.Use.Class)
+			g.Measure, g.Refusal = g.measure, in.refusalFor(listed.Group)
 		}
 		in.Groups = append(in.Groups, g)
 	}
+	in.applyClassDefaults()
+	in.readReservations(req)
+	for i := range in.Groups {
+		if g := &in.Groups[i]; g.HasImage && in.Roster.Spec.Talos == "" {
+			g.IsUsable, g.Problem = false, &machineclass.Problem{Reason: topology.ReasonProvisioning, Message: "The Talos version is not known yet"}
+		}
+	}
 	for _, vm := range in.VMs {
 		if g := in.group(vm.Role, vm.Pool); g != nil && g.IsUsable {
-			vm.compareWith(g)
+			vm.compareWith(g, in.Roster.Spec.Talos)
 		}
 		found, known := req.GetRequiredResources()[requiredOneMachine+vm.Name]
-		vm.IsMachineGone, vm.Report = known && len(found.GetItems()) == 0, machineclass.Read(vm.Updated.Expressions, vm.Object)
+		vm.IsMachineGone = known && len(found.GetItems()) == 0
+		vm.Report = machineclass.Read(vm.Updated.Expressions, vm.AssignedAddress, vm.Object)
 		vm.At = address.Normalize(vm.Report.Address)
 	}
 }
@@ -103,7 +112,9 @@ func (in *Input) resolveClass(req *fnv1.RunFunctionRequest, g roster.Group) (*ma
 	in.VMKinds[g.Class] = machineclass.VMKind(class)
 	vms, known := req.GetRequiredResources()[requiredVMs+g.Class]
 	own, knowsOwn := req.GetRequiredResources()[requiredOwnVMs+g.Class]
-	if !known || !knowsOwn || !in.Complete {
+	_, knowsReservations := req.GetRequiredResources()[requiredReservations]
+	if in.HasRanges = in.HasRanges || len(class.Spec.Addresses) > 0; !known || !knowsOwn || !in.Complete ||
+		(len(class.Spec.Addresses) > 0 && !knowsReservations) {
 		return nil, &machineclass.Problem{Reason: topology.ReasonProvisioning, Message: "The existing VMs are not known yet"}
 	}
 	in.readClassVMs(g.Class, slices.Concat(vms.GetItems(), own.GetItems()))
@@ -149,50 +160,62 @@ func (in *Input) group(role planner.Role, pool string) *Group {
 // controlPlaneGroup returns nil if the control plane does not use a class.
 func (in *Input) controlPlaneGroup() *Group { return in.group(planner.ControlPlane, "") }
 
-// defaultVersions fills in the versions of a topology that has none. An existing cluster keeps its versions, so that a change to the
-// class upgrades no cluster.
-func (in *Input) defaultVersions() {
+// applyClassDefaults fills in the versions and the networks of a topology that has none. An existing cluster keeps its values, so that a
+// change to the class upgrades no cluster.
+func (in *Input) applyClassDefaults() {
 	g := in.controlPlaneGroup()
+	if g == nil {
+		return
+	}
+
+	var class *v1alpha1.TalosMachineClass
+	if g.Use != nil {
+		class = g.Use.Class
+	}
 
 	switch {
-	case g == nil || in.Spec.Versions != (v1alpha1.ClusterVersions{}):
+	case in.Spec.Versions != (v1alpha1.ClusterVersions{}):
 	case in.Cluster.Exists:
-		in.Spec.Versions = in.Cluster.Versions
-	case g.Use != nil && g.Use.Class.Spec.Versions != nil:
-		in.Spec.Versions = *g.Use.Class.Spec.Versions
+		in.Spec.Versions = in.Cluster.Object.Spec.ForProvider.Versions
+	case class != nil && class.Spec.Versions != nil:
+		in.Spec.Versions = *class.Spec.Versions
 	}
+
+	in.Spec.Network, in.Roster.Spec.Talos = roster.Network(in.Spec, class, in.Cluster.Object), in.Spec.Versions.Normalized().Talos
 }
 
 // record returns the record for a new VM of the group.
-func (g Group) record(machine string) (Record, error) {
-	object, err := g.RenderVM(g.Use, machine)
-	s := g.Use.Class.Spec
+func (g Group) record(machine string, at planner.Placement) (Record, error) {
+	object, err := g.Use.RenderVM(g.Machine(machine, at))
+	settings, settingsErr := g.Use.Settings(g.Machine(machine, at))
 	return Record{
-		Class: g.Class, Object: object, Role: g.Role, Pool: g.Pool,
-		Expressions: s.VM.VMExpressions, Install: s.Install, DestroysDisk: s.VM.DestroysDisk,
-	}, err
+		Class: g.Class, Object: object, Role: g.Role, Pool: g.Pool, Placement: at, Settings: settings,
+		Expressions: g.Use.Class.Spec.VM.VMExpressions, ReplacesOnUpgrade: g.ReplacesOnUpgrade,
+	}, cmp.Or(err, settingsErr)
 }
 
 // measure implements planner.Group.Measure.
-func (g Group) measure(machine string) (int, error) {
-	r, err := g.record(machine)
+func (g Group) measure(machine string, at planner.Placement) (int, error) {
+	r, err := g.record(machine, at)
 	if err != nil {
 		return 0, machineclass.Invalid(err)
 	}
 	return r.size(), nil
 }
 
-// compareWith determines whether a VM is outdated. Corrected expressions apply to all VMs of the same class and kind. The install disk
-// and destroysDisk describe the template, so an outdated VM keeps its own.
-func (r *Resource) compareWith(g *Group) {
-	now, err := g.record(r.Name)
+// compareWith determines whether the template of a VM is outdated. A VM keeps its placement, so a new Talos version alone changes nothing.
+// Corrected expressions apply to all VMs of the same class and kind. The settings describe the template, so an outdated VM keeps its own.
+func (r *Resource) compareWith(g *Group, talosVersion string) {
+	r.TalosVersion = cmp.Or(r.TalosVersion, talosVersion) // Earlier releases did not record it.
+	now, err := g.record(r.Name, r.Placement)
 	if err != nil {
 		return // The VM is left unchanged. The error is reported if a new VM is needed.
 	}
 	switch r.Outdated = now.revision() != r.Record.revision(); {
-	case !r.Outdated:
+	case !r.Outdated && g.Offers(r.Placement):
 		r.Updated = now
 	case now.Class == r.Class && now.kind() == r.Record.kind():
 		r.Updated.Expressions = now.Expressions
+		r.Updated.Expressions.Address = cmp.Or(now.Expressions.Address, r.Record.Expressions.Address)
 	}
 }

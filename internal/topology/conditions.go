@@ -191,7 +191,10 @@ func (p Planned) primaryProblem() planner.Condition {
 
 // isStuck reports whether a machine has a problem, as opposed to starting normally or waiting for its place in the rollout order.
 func (p Planned) isStuck() bool {
-	normal := []string{"", string(xpv2.ReasonCreating), reasons.Booting, reasons.AwaitingCluster, reasons.WaitingForTurn}
+	normal := []string{
+		"", string(xpv2.ReasonCreating), reasons.Booting, reasons.AwaitingCluster, reasons.WaitingForTurn,
+		reasons.AwaitingReplacement,
+	}
 	reason := p.primaryProblem().Reason
 	return !slices.Contains(normal, reason) || (reason == reasons.Booting && p.Existing.EtcdBlocked)
 }
@@ -237,6 +240,11 @@ func deletionProtected(in *Input, p Plan) *fnv1.Condition {
 			"The topology has not composed any resources, so it can be deleted",
 		)
 	}
+	if in.Owner.AllowDelete && len(p.Endangered) > 0 {
+		return newCondition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonMachinesOrphaned,
+			"Deleting the topology would destroy the VMs of these orphaned machines: "+planner.JoinTruncated(p.Endangered)+". Only a VM with "+
+				"spec.managementPolicies can be kept. To tear down the cluster, add Delete to spec.managementPolicies of each TalosMachine")
+	}
 	if in.Owner.AllowDelete {
 		return newCondition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonAllowed,
 			"Deleting the topology tears down the cluster and wipes its machines. Remove the annotation "+v1alpha1.AnnotationAllowDelete+" "+
@@ -277,6 +285,7 @@ func formatVersions(running []string, declared string) string {
 func Status(in *Input, p Plan) (*structpb.Struct, error) {
 	s := topology.TalosTopologyStatus{
 		Cluster: in.Owner.Base(), Kept: p.Kept, VMs: vmStatuses(in, p), Endpoint: p.Endpoint.URL,
+		LastNumbers: p.LastNumbers, RefusedVMs: in.Refusals,
 		Versions: topology.VersionsSummary{
 			Talos:      formatVersions(in.Cluster.Running.Talos, in.Spec.Versions.Normalized().Talos),
 			Kubernetes: formatVersions(in.Cluster.Running.Kubernetes, in.Spec.Versions.Normalized().Kubernetes),

@@ -42,6 +42,8 @@ type core struct {
 	blind bool
 	// refused is a composed resource that admission refuses to create, as a machine that somebody else has taken a moment ago.
 	refused string
+	// forbidden is a composed resource that exceeds a quota. Unlike an invalid resource, it ends the reconcile.
+	forbidden string
 	// born counts the objects, so that each is younger than the one before.
 	born  int64
 	clock *testclock.FakePassiveClock
@@ -132,7 +134,7 @@ func (c *core) find(s *fnv1.ResourceSelector) *fnv1.Resources {
 	found := &fnv1.Resources{}
 	for _, name := range c.names() {
 		o := c.objects[name]
-		match := o.GetAPIVersion() == s.GetApiVersion() && o.GetKind() == s.GetKind() && o.GetNamespace() == s.GetNamespace() &&
+		match := o.GetAPIVersion() == s.GetApiVersion() && o.GetKind() == s.GetKind() && (s.Namespace == nil || o.GetNamespace() == s.GetNamespace()) &&
 			(s.GetMatchName() == "" || o.GetName() == s.GetMatchName())
 		for key, value := range s.GetMatchLabels().GetLabels() {
 			match = match && o.GetLabels()[key] == value
@@ -176,11 +178,36 @@ func (c *core) pass() []string {
 			break
 		}
 
+		if name == c.forbidden {
+			message := fmt.Sprintf("cannot compose resources: cannot apply composed resource %q: exceeded quota", name)
+			set(c.xr, "Synced", "False", "ReconcileError", message)
+
+			return append(changes, "! "+name+" is forbidden, and the status is not written")
+		}
+
 		if change := c.apply(name, desired[name].GetResource()); change != "" {
 			changes = append(changes, change)
 		}
 	}
+
+	c.writeStatus(desired[c.refused] != nil)
+
 	return changes
+}
+
+// writeStatus stores the desired status and the Synced condition, unless Crossplane has stopped.
+func (c *core) writeStatus(hasInvalid bool) {
+	if c.crashes() {
+		return
+	}
+
+	conditions, _, _ := unstructured.NestedSlice(c.xr.Object, "status", "conditions")
+	c.xr.Object["status"] = c.rsp.GetDesired().GetComposite().GetResource().AsMap()["status"]
+	put(c.xr, conditions, "status", "conditions")
+
+	if set(c.xr, "Synced", "True", "ReconcileSuccess", ""); hasInvalid {
+		set(c.xr, "Synced", "False", "ReconcileError", "Unsynced resources: "+c.refused)
+	}
 }
 
 // crashes counts a write, and reports whether Crossplane stops before it.
@@ -226,7 +253,7 @@ func (c *core) remove(name string, o *unstructured.Unstructured) string {
 	if o.GetKind() != kindVM && o.GetDeletionTimestamp() == nil && o.GetAnnotations()[v1alpha1.AnnotationAllowDelete] != "true" {
 		c.t.Errorf("%s was dropped without permission", name)
 	}
-	o.SetDeletionTimestamp(ptr.To(metav1.Unix(1, 0)))
+	o.SetDeletionTimestamp(ptr.To(metav1.NewTime(c.clock.Now())))
 	return "- " + o.GetKind() + " " + o.GetName()
 }
 
@@ -251,7 +278,7 @@ func (c *core) apply(name string, s *structpb.Struct) string {
 	if !there {
 		c.born++
 		want.SetCreationTimestamp(metav1.NewTime(c.clock.Now().Add(time.Duration(c.born) * time.Second)))
-		want.SetUID(types.UID("uid-of-" + name))
+		want.SetUID(types.UID(fmt.Sprintf("uid-%d-of-%s", c.born, name)))
 		return "+ " + want.GetKind() + " " + want.GetName()
 	}
 	want.SetCreationTimestamp(before.GetCreationTimestamp())
@@ -285,6 +312,7 @@ func difference(before, want *unstructured.Unstructured) string {
 func (c *core) again() {
 	c.xr.SetUID(c.xr.GetUID() + "-again")
 	c.refs = nil
+	delete(c.xr.Object, "status")
 	c.connection = nil
 	for _, name := range c.names() {
 		if o := c.objects[name]; o.GetAPIVersion() == v1alpha1.SchemeGroupVersion.String() {

@@ -147,11 +147,15 @@ func endpointName(in *Input, name string) string {
 func renderEndpoint(in *Input, p Plan, objects map[string]object) error {
 	for name, r := range p.Endpoint.Resources {
 		u, err := renderRecorded(in, endpointName(in, name), r, nil)
+		seen, exists := in.EndpointResources[name]
+		if err == nil && exists && in.Cluster.Orphaned {
+			err = orphan(u, seen.Object)
+		}
+
 		if err != nil {
 			return err
 		}
 
-		_, exists := in.EndpointResources[name]
 		objects[prefixEndpoint+name] = object{u, exists}
 
 		if used := in.Usages[prefixEndpointUsage+name] != nil; used || (exists && in.Cluster.Exists) {

@@ -80,7 +80,7 @@ func compose(req *fnv1.RunFunctionRequest, rsp *fnv1.RunFunctionResponse, now ti
 		return err
 	}
 	rsp.Desired = mergeDesired(in, req.GetDesired(), objects, status)
-	rsp.Requirements = requirements(in)
+	rsp.Requirements = requirements(in, plan)
 	rsp.Conditions = append(rsp.GetConditions(), Conditions(in, plan)...)
 	if plan.SpecErr != nil {
 		response.Warning(rsp, plan.SpecErr).TargetCompositeAndClaim()
@@ -111,7 +111,7 @@ func mergeDesired(in *Input, before *fnv1.State, objects map[string]*fnv1.Resour
 
 // requirements requests every TalosMachine with the label of the topology, which includes dropped machines until they are deleted. It
 // also requests the remaining objects of an earlier topology with the same name, and the inventories and classes that the spec refers to.
-func requirements(in *Input) *fnv1.Requirements {
+func requirements(in *Input, p Plan) *fnv1.Requirements {
 	all := map[string]*fnv1.ResourceSelector{
 		requiredCluster: {
 			ApiVersion: v1alpha1.SchemeGroupVersion.String(),
@@ -130,5 +130,6 @@ func requirements(in *Input) *fnv1.Requirements {
 	}
 	requireInventories(in, all)
 	requireClasses(in, all)
+	requireReservations(in, p, all)
 	return &fnv1.Requirements{Resources: all}
 }

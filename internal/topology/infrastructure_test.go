@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -74,10 +75,70 @@ func (c *core) setClass(changes ...datadriven.CmdArg) {
 			u.SetName(change.Vals[0])
 		case "talos":
 			put(u, change.Vals[0], "spec", "versions", "talos")
+		case "domains":
+			put(u, list(change.Vals), "spec", "failureDomains")
+			put(u, "${machine.failureDomain}", "spec", "vm", "template", "spec", "host")
+		case "addresses":
+			put(u, list(change.Vals), "spec", "addresses")
+			put(u, "${machine.address}", "spec", "vm", "template", "spec", "address")
+			unstructured.RemoveNestedField(u.Object, "spec", "vm", "address")
+		case "upgrade":
+			put(u, change.Vals[0], "spec", "vm", "talosUpgrade")
+			put(u, "${cluster.talosVersion}", "spec", "vm", "template", "spec", "image")
+		case "policies":
+			put(u, list([]string{"Observe", "Create", "Update", "Delete"}), "spec", "vm", "template", "spec", "managementPolicies")
+		case "settings":
+			put(u, list([]string{"qemu-guest-agent"}), "spec", "extensions")
+			put(u, list([]string{change.Vals[0]}), "spec", "network", "podCIDRs")
+			put(u, []any{
+				map[string]any{"inline": "machine: {nodeLabels: {vm: ${machine.name}, subnet: " + change.Vals[0] + "}}"},
+				map[string]any{"scope": "ControlPlane", "inline": "cluster: {allowSchedulingOnControlPlanes: true}"},
+			}, "spec", "configPatches")
 		default:
 			c.t.Fatalf("unknown class option %q", change.Key)
 		}
 	}
+}
+
+func list(values []string) []any {
+	out := make([]any, 0, len(values))
+	for _, v := range values {
+		out = append(out, v)
+	}
+
+	return out
+}
+
+// holdAddress adds a reservation or a VM of a topology in another namespace.
+func (c *core) holdAddress(kind, at string) {
+	u := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": kind}}
+	u.SetNamespace("other")
+	u.SetName("prod-w-1-address")
+	u.SetLabels(map[string]string{topology.LabelClass: "large", topology.LabelTopology: "prod", topology.LabelReservation: "true"})
+	u.SetAnnotations(map[string]string{topology.AnnotationRecord: fmt.Sprintf(`{"assignedAddress":%q}`, at)})
+
+	if kind == kindVM {
+		u.SetAPIVersion("example.org/v1")
+	}
+
+	c.objects["held-"+at] = u
+}
+
+// describeVMs lists the placement of each VM.
+func (c *core) describeVMs() string {
+	var b strings.Builder
+
+	for _, vm := range c.ofKind(kindVM) {
+		spec, _, _ := unstructured.NestedMap(vm.Object, "spec")
+		delete(spec, "name")
+		delete(spec, "cpus")
+
+		if vm.GetNamespace() == "default" {
+			fmt.Fprintln(&b, vm.GetName(), strings.TrimPrefix(fmt.Sprint(spec), "map"))
+		}
+	}
+
+	return b.String()
 }
 
 // addForeignVM adds a VM of another topology that is older than all other objects.
@@ -97,12 +158,13 @@ func (c *core) runInfrastructure() {
 		o := c.objects[name]
 
 		switch _, booted := o.Object["status"]; {
-		case o.GetAPIVersion() != "example.org/v1":
+		case o.GetAPIVersion() != "example.org/v1", o.GetNamespace() != "default":
 		case o.GetDeletionTimestamp() != nil:
 			delete(c.objects, name)
 		case !booted:
 			c.booted++
-			put(o, fmt.Sprintf("10.0.%d.%d", c.booted/256, c.booted%256), "status", "address")
+			assigned, _, _ := unstructured.NestedString(o.Object, "spec", "address")
+			put(o, cmp.Or(assigned, fmt.Sprintf("10.0.%d.%d", c.booted/256, c.booted%256)), "status", "address")
 			put(o, fmt.Sprintf("00000000-0000-4000-8000-%012d", c.booted), "status", "uuid")
 		}
 	}
@@ -132,6 +194,11 @@ func (c *core) runUsages() {
 func (c *core) finishRemovals() {
 	for name, o := range c.objects {
 		if o.GetKind() == v1alpha1.TalosMachineKind && o.GetDeletionTimestamp() != nil {
+			if cluster := c.objects[nameCluster]; cluster != nil && isApprovedObject(o) {
+				removed := cluster.GetAnnotations()[v1alpha1.AnnotationRemovedMachines] + "," + string(o.GetUID())
+				meta.AddAnnotations(cluster, map[string]string{v1alpha1.AnnotationRemovedMachines: removed})
+			}
+
 			delete(c.members, strings.TrimPrefix(name, prefixMachine))
 			delete(c.objects, name)
 		}
@@ -169,7 +236,8 @@ func (c *core) converge(skip ...string) []string {
 // checkDeletion fails the test if deleting an object would break the order TalosMachine, Usage, VM.
 func (c *core) checkDeletion(name string, o *unstructured.Unstructured) {
 	if machine, isVM := strings.CutPrefix(name, prefixVM); isVM && o.GetDeletionTimestamp() == nil {
-		if c.objects[prefixMachine+machine] != nil || c.objects[prefixVMUsage+machine] != nil || c.members[machine] {
+		if c.objects[prefixMachine+machine] != nil || c.objects[prefixVMUsage+machine] != nil ||
+			(c.members[machine] && c.xr.GetAnnotations()[topology.AnnotationDeleteVMs] != machine) {
 			c.t.Errorf("the VM of %s was deleted before its TalosMachine, its Usage and its cluster membership were gone", machine)
 		}
 	}
@@ -184,7 +252,7 @@ func (c *core) checkDeletion(name string, o *unstructured.Unstructured) {
 // checkApply fails the test if a write edits a VM in place, or approves a machine whose address is not that of a protected VM. before is
 // nil for a new object.
 func (c *core) checkApply(name string, before, want *unstructured.Unstructured) {
-	if want.GetKind() == kindVM && before != nil && !proto.Equal(mustStruct(before.Object["spec"]), mustStruct(want.Object["spec"])) {
+	if want.GetKind() == kindVM && before != nil && !proto.Equal(specWithoutPolicies(before), specWithoutPolicies(want)) {
 		c.t.Errorf("the spec of %s was changed in place", name)
 	}
 
@@ -205,6 +273,13 @@ func (c *core) checkApply(name string, before, want *unstructured.Unstructured) 
 	} else if reported, _, _ := unstructured.NestedString(vm.Object, "status", "address"); reported != addressOf(want) {
 		c.t.Errorf("%s was approved at %s, but its VM reports %q", machine, addressOf(want), reported)
 	}
+}
+
+func specWithoutPolicies(u *unstructured.Unstructured) proto.Message {
+	spec, _, _ := unstructured.NestedMap(u.Object, "spec")
+	delete(spec, "managementPolicies")
+
+	return mustStruct(spec)
 }
 
 func isApprovedObject(machine *unstructured.Unstructured) bool {
@@ -230,12 +305,12 @@ func keepForeignMetadata(before, want *unstructured.Unstructured) {
 	}
 
 	for key, value := range before.GetAnnotations() {
-		if key == v1alpha1.AnnotationJoined || strings.HasPrefix(key, v1alpha1.AnnotationHoldPrefix) {
+		if key == v1alpha1.AnnotationJoined || key == v1alpha1.AnnotationRemovedMachines || strings.HasPrefix(key, v1alpha1.AnnotationHoldPrefix) {
 			meta.AddAnnotations(want, map[string]string{key: value})
 		}
 	}
 
-	if policies, has, _ := unstructured.NestedSlice(before.Object, "spec", "managementPolicies"); has {
+	if policies, has, _ := unstructured.NestedSlice(before.Object, "spec", "managementPolicies"); has && want.GetKind() != kindVM {
 		put(want, policies, "spec", "managementPolicies")
 	}
 }
@@ -295,6 +370,15 @@ func declareClasses(spec map[string]any, words []string) []any {
 			put(&unstructured.Unstructured{Object: spec}, value, "controlPlanes", "from", "class")
 		case "no-pool":
 			return nil
+		case "talos":
+			spec["versions"] = map[string]any{"talos": value, "kubernetes": "v1.35.4"}
+		case "settings":
+			pool["installer"] = map[string]any{"extensions": []any{"iscsi-tools"}}
+			pool["configPatches"] = []any{map[string]any{"inline": "machine: {nodeLabels: {vm: other}}"}}
+		case "schematic":
+			spec["installer"] = map[string]any{"schematic": strings.Repeat("a", 64)}
+		case "second-pool":
+			return []any{pool, map[string]any{"name": "x", "replicas": workers, "from": pool["from"], "repair": pool["repair"]}}
 		case "repair":
 			pool["repair"] = map[string]any{"after": value}
 		case "paused":

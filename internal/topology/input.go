@@ -48,6 +48,17 @@ type Input struct {
 	ClassVMs map[string][]string
 	// VMNames holds the object names of all known VMs in the namespace.
 	VMNames map[string]bool
+	// HasRanges is true if a class assigns addresses. Reservations holds the reservations by machine name. ListedReservations holds the
+	// address of each one that the query of all namespaces has returned, by object name. HeldAddresses are those of other topologies.
+	HasRanges          bool
+	Reservations       map[string]*Resource
+	ListedReservations map[string]string
+	HeldAddresses      map[string]bool
+	// Invalid names the composed resources that the last reconcile could not apply. Refusals are the VMs that could not be created.
+	Invalid  []string
+	Refusals []topology.VMRefusal
+	// LastNumbers is the value in the status.
+	LastNumbers map[string]int
 	// ReportsVMs is true if the topology already has the VMsReady condition.
 	ReportsVMs bool
 }
@@ -63,6 +74,8 @@ type Owner struct {
 	Namespace string
 	// AllowDelete is true if the user has allowed the deletion of the whole cluster.
 	AllowDelete bool
+	// Abandoned holds the names in AnnotationDeleteVMs.
+	Abandoned []string
 	// Unsynced is true if Crossplane's last reconcile failed or used an earlier spec. The composed resources may then have that earlier spec.
 	Unsynced bool
 }
@@ -84,9 +97,12 @@ type Cluster struct {
 	Connection map[string][]byte
 	// Behind is true if the TalosCluster counts machines that are not known to run its spec.
 	Behind bool
-	// Endpoint and Versions are the values in its spec. Running are the versions that its machines run.
+	// Orphaned is true if deleting the TalosCluster leaves the cluster running.
+	Orphaned bool
+	// Object is nil if the TalosCluster does not exist.
+	Object *v1alpha1.TalosCluster
+	// Endpoint is the value in its spec. Running are the versions that its machines run.
 	Endpoint string
-	Versions v1alpha1.ClusterVersions
 	Running  v1alpha1.ObservedVersions
 	Spec     map[string]any
 }
@@ -96,8 +112,8 @@ type Machine struct {
 	planner.Machine
 
 	// VM identifies the VM of a machine from a class, and is empty for other machines.
-	VM      string
-	Install v1alpha1.MachineInstall
+	VM     string
+	Object *v1alpha1.TalosMachine
 	// EtcdBlocked is true if its etcd member cannot start.
 	EtcdBlocked        bool
 	Synced, Configured planner.Condition

@@ -10,6 +10,7 @@ import (
 	protection "github.com/crossplane/crossplane/apis/v2/protection/v1beta1"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/schedule"
@@ -62,7 +63,7 @@ func (in *Input) plan() (Plan, error) {
 		v, err := PlannedVM{Instance: m}, error(nil)
 		switch {
 		case m.New:
-			v.Record, err = in.group(m.Group.Role, m.Group.Pool).record(m.Name)
+			v.Record, err = in.group(m.Group.Role, m.Group.Pool).record(m.Name, m.Placement)
 		case m.VM != nil && m.Group != nil:
 			v.Record = in.VMs[m.Name].Updated
 		case m.VM != nil:
@@ -80,8 +81,9 @@ func (in *Input) observed() planner.Observed {
 	o := planner.Observed{
 		Spec: in.Roster.Spec, SpecErr: in.SpecErr, Now: in.Now, Cluster: in.Cluster.Cluster, IsComplete: in.Complete, ClassVMs: in.ClassVMs,
 		HasPredecessor: len(in.Earlier) > 0, HasOtherResources: in.Secret != nil || len(in.EndpointResources) > 0,
-		Usages: map[string]bool{}, Taken: maps.Clone(in.VMNames),
+		Usages: map[string]bool{}, Taken: maps.Clone(in.VMNames), LastNumbers: in.LastNumbers, Abandoned: in.Owner.Abandoned,
 	}
+	in.observeReservations(&o)
 	o.Groups, o.Paused = nil, in.Spec.Rollout.Paused
 	for _, g := range in.Groups {
 		o.Groups = append(o.Groups, g.Group.Group)
@@ -95,7 +97,9 @@ func (in *Input) observed() planner.Observed {
 		o.Opens = opens
 	}
 	for _, name := range slices.Sorted(maps.Keys(in.Machines)) {
-		o.Machines = append(o.Machines, in.Machines[name].Machine)
+		m := in.Machines[name].Machine
+		m.AwaitsReplacement = in.awaitsReplacement(in.Machines[name])
+		o.Machines = append(o.Machines, m)
 	}
 	for _, name := range slices.Sorted(maps.Keys(in.VMs)) {
 		o.VMs, o.Size = append(o.VMs, in.VMs[name].VM), o.Size+in.VMs[name].Updated.size()
@@ -109,6 +113,14 @@ func (in *Input) observed() planner.Observed {
 		}
 	}
 	return o
+}
+
+// awaitsReplacement reports whether the provider has checked a machine for an upgrade to the Talos version in the current spec.
+func (in *Input) awaitsReplacement(m *Machine) bool {
+	c := in.Cluster.Object
+	return m.Configured.False() && m.Configured.Reason == reasons.AwaitingReplacement && c != nil &&
+		c.Spec.ForProvider.Versions.Normalized().Talos == in.Roster.Spec.Talos &&
+		m.Object.Status.AtProvider.Config.ClusterGeneration == c.GetGeneration()
 }
 
 // isEffective reports whether a Usage exists, is ready, and is not being deleted.
@@ -129,7 +141,7 @@ func (p Plan) composesNothing() bool { return p.AwaitsTeardown || (p.SpecErr != 
 
 // isSettled reports whether no change is in progress.
 func (in *Input) isSettled(p Plan) bool {
-	return in.isUsable() && !in.Owner.AllowDelete && !in.Owner.Unsynced &&
+	return in.isUsable() && !in.Owner.AllowDelete && !in.Owner.Unsynced && len(in.Refusals) == 0 &&
 		!slices.ContainsFunc(p.VMs, func(v PlannedVM) bool { return v.Unwanted || v.Machine == nil || !v.Machine.Approved }) &&
 		p.Removal.Reason == topology.ReasonNothingToRemove &&
 		!slices.ContainsFunc(p.Planned, func(m Planned) bool { return m.Approved && !m.Ready() })

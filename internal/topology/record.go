@@ -26,14 +26,15 @@ type Record struct {
 	// Object is the rendered template.
 	Object map[string]any `json:"object"`
 
-	// The remaining fields are set only for a VM.
-	planner.History `json:",inline"`
+	// The remaining fields are set only for a VM, and some of them for its reservation.
+	planner.History       `json:",inline"`
+	planner.Placement     `json:",inline"`
+	machineclass.Settings `json:",inline"`
 
-	Role         planner.Role            `json:"role,omitempty"`
-	Pool         string                  `json:"pool,omitempty"`
-	Expressions  v1alpha1.VMExpressions  `json:"expressions,omitzero"`
-	Install      v1alpha1.MachineInstall `json:"install,omitzero"`
-	DestroysDisk bool                    `json:"destroysDisk,omitempty"`
+	Role              planner.Role           `json:"role,omitempty"`
+	Pool              string                 `json:"pool,omitempty"`
+	Expressions       v1alpha1.VMExpressions `json:"expressions,omitzero"`
+	ReplacesOnUpgrade bool                   `json:"replacesOnUpgrade,omitempty"`
 }
 
 // kind returns the kind of the recorded object.
@@ -48,12 +49,15 @@ func (r Record) revision() string { return machineclass.Revision(r.Class, r.Obje
 // size estimates the size of a VM and its Usage in the response. Protobuf needs up to twice the bytes of JSON for the object, and the
 // annotation adds one copy.
 func (r Record) size() int {
-	const metadata = 1400
+	const metadata, reservation = 1600, 900
 	data, _ := json.Marshal(r) // A record consists of JSON values.
+	if r.AssignedAddress != "" {
+		return metadata + reservation + 3*len(data)
+	}
 	return metadata + 3*len(data)
 }
 
-// A Resource is an existing VM or endpoint resource. Its name is that within the topology.
+// A Resource is an existing VM, reservation or endpoint resource. Its name is that within the topology.
 type Resource struct {
 	planner.VM
 
@@ -78,6 +82,7 @@ func (in *Input) resourceOf(name string, s *structpb.Struct) (*Resource, error) 
 	return &Resource{Record: r, Updated: r, Object: u.Object, VM: planner.VM{
 		Name: name, Class: r.Class, Pool: r.Pool, Role: r.Role, History: r.History, Created: u.GetCreationTimestamp().Time,
 		Deleting: meta.WasDeleted(u), InUse: u.GetLabels()[labelInUse] == "true", Controlled: controlledBy(u, in.Owner.UID),
+		Placement: r.Placement, Deleted: ptr.Deref(u.GetDeletionTimestamp(), metav1.Time{}).Time, IsOrphaned: isOrphaned(u.Object),
 	}}, nil
 }
 
@@ -150,7 +155,14 @@ func renderVMs(in *Input, p Plan, objects map[string]object) error {
 			continue
 		}
 		record.History = v.Next
-		u, err := renderRecorded(in, name, record, map[string]string{topology.LabelMachine: v.Name})
+		own := map[string]string{topology.LabelMachine: v.Name}
+		if v.AssignedAddress != "" {
+			own[topology.LabelReservation] = "true"
+		}
+		u, err := renderRecorded(in, name, record, own)
+		if err == nil && v.OrphanVM {
+			err = orphan(u, in.VMs[v.Name].Object)
+		}
 		if err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ func Render(in *Input, p Plan) (map[string]*fnv1.Resource, error) {
 	if p.composesNothing() {
 		return out, nil
 	}
-	objects := renderUsages(in)
+	objects := renderUsages(in, p)
 	if p.SpecErr == nil && p.CanComposeCluster {
 		objects[nameCluster] = object{renderCluster(in, p), in.Cluster.Ready.True()}
 	} else if in.Cluster.Exists {
@@ -46,7 +46,7 @@ func Render(in *Input, p Plan) (map[string]*fnv1.Resource, error) {
 		objects[prefixMachine+m.Name] = object{renderPlanned(in, p, m), m.Ready()}
 	}
 
-	if err := cmp.Or(renderVMs(in, p, objects), renderEndpoint(in, p, objects)); err != nil {
+	if err := cmp.Or(renderVMs(in, p, objects), renderReservations(in, p, objects), renderEndpoint(in, p, objects)); err != nil {
 		return nil, err
 	}
 
@@ -101,9 +101,12 @@ func renderPlanned(in *Input, p Plan, m Planned) metav1.Object {
 	case m.Source == planner.Kept:
 		o = renderKept(in, v1alpha1.TalosMachineKind, machineName(in, m.Name), m.Pool, m.Allow, m.Existing.Spec)
 	case hasVM && vm.VM == nil:
-		o = renderMachine(in, m, in.Roster.Parameters(m.Entry, m.Existing.Install, m.Existing.Disposable))
+		o = renderMachine(in, m, in.Roster.ParametersWithoutClass(m.Entry, m.Existing.Object.Spec.ForProvider, nil))
 	default:
-		o = renderMachine(in, m, in.Roster.Parameters(m.Entry, vm.Record.Install, vm.Record.DestroysDisk))
+		o = renderMachine(in, m, in.Roster.Parameters(m.Entry, vm.Record.Settings, vm.Record.FailureDomain))
+	}
+	if vm.Record.ReplacesOnUpgrade {
+		meta.AddAnnotations(o, map[string]string{topology.AnnotationImageVersion: vm.Record.TalosVersion})
 	}
 	if hasVM {
 		meta.AddAnnotations(o, map[string]string{topology.AnnotationVM: vm.resource(in)})
@@ -194,8 +197,8 @@ func connectionDetails(in *Input) map[string][]byte {
 // renderUsages returns the Usages that protect the topology and its claim from deletion until the user allows it. Crossplane deletes a
 // topology immediately and leaves its composed resources to the garbage collector. Without a Usage, a refused teardown would leave a
 // running cluster without its topology.
-func renderUsages(in *Input) map[string]object {
-	if in.Owner.AllowDelete {
+func renderUsages(in *Input, p Plan) map[string]object {
+	if in.Owner.AllowDelete && len(p.Endangered) == 0 {
 		return map[string]object{}
 	}
 	o := in.Owner
@@ -211,7 +214,7 @@ func renderUsages(in *Input) map[string]object {
 			ObjectMeta: metav1.ObjectMeta{Name: o.Name + "-deletion-guard"},
 			Spec: protection.ClusterUsageSpec{
 				Of:     protection.Resource{APIVersion: o.APIVersion, Kind: o.Kind, ResourceRef: &protection.ResourceRef{Name: o.Name}},
-				Reason: ptr.To(guardReason(o.ClaimKind, o.Claim)),
+				Reason: ptr.To(guardReason(in, o.ClaimKind, o.Claim)),
 			},
 		}, seen},
 	}
@@ -223,12 +226,16 @@ func newUsage(in *Input, name, apiVersion, kind string) *protection.Usage {
 		ObjectMeta: metav1.ObjectMeta{Name: in.Owner.Base() + "-deletion-guard", Namespace: in.Owner.Namespace},
 		Spec: protection.UsageSpec{
 			Of:     protection.NamespacedResource{APIVersion: apiVersion, Kind: kind, ResourceRef: &protection.NamespacedResourceRef{Name: name}},
-			Reason: ptr.To(guardReason(kind, name)),
+			Reason: ptr.To(guardReason(in, kind, name)),
 		},
 	}
 }
 
-func guardReason(kind, name string) string {
+func guardReason(in *Input, kind, name string) string {
+	if in.Owner.AllowDelete {
+		return fmt.Sprintf("The deletion would destroy the VMs of orphaned machines. The DeletionProtected condition of the %s %s names them",
+			kind, name)
+	}
 	return fmt.Sprintf("This is a running Talos cluster. To tear down the cluster and wipe its machines, annotate the %s %s with %s: "+
 		"\"true\" and delete it again",
 		kind, name, v1alpha1.AnnotationAllowDelete)

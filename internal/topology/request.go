@@ -34,6 +34,7 @@ const (
 
 	prefixVM            = "vm-"
 	prefixVMUsage       = "usage-vm-"
+	prefixReservation   = "reservation-"
 	prefixEndpoint      = "endpoint-"
 	prefixEndpointUsage = "usage-endpoint-"
 
@@ -57,7 +58,12 @@ type xr struct {
 			Namespace  string `json:"namespace"`
 		} `json:"claimRef"`
 	} `json:"spec"`
-	Status xpv2.ConditionedStatus `json:"status"`
+	Status struct {
+		xpv2.ConditionedStatus `json:",inline"`
+
+		RefusedVMs  []topology.VMRefusal `json:"refusedVMs"`
+		LastNumbers map[string]int       `json:"lastNumbers"`
+	} `json:"status"`
 }
 
 // typeResponsive is the condition that Crossplane sets to False while its circuit breaker drops events of composed resources.
@@ -79,7 +85,8 @@ func Parse(req *fnv1.RunFunctionRequest, now time.Time) (*Input, error) {
 		Owner: owner, Now: now, Machines: map[string]*Machine{}, Guards: map[string]planner.Condition{}, Usages: map[string]*protection.Usage{},
 		VMs: map[string]*Resource{}, EndpointResources: map[string]*Resource{}, Foreign: map[string]*unstructured.Unstructured{},
 		VMKinds: map[string]metav1.TypeMeta{}, ClassVMs: map[string][]string{}, VMNames: map[string]bool{},
-		ReportsVMs: x.Status.GetCondition(topology.TypeVMsReady).Reason != "",
+		Reservations: map[string]*Resource{}, ListedReservations: map[string]string{}, HeldAddresses: map[string]bool{},
+		ReportsVMs: x.Status.GetCondition(topology.TypeVMsReady).Reason != "", LastNumbers: x.Status.LastNumbers,
 	}
 	if responsive := x.Status.GetCondition(typeResponsive); responsive.Status == corev1.ConditionFalse {
 		since := responsive.LastTransitionTime.Time // The breaker stays open for five minutes, so one whole-minute tick falls just after that.
@@ -98,6 +105,7 @@ func Parse(req *fnv1.RunFunctionRequest, now time.Time) (*Input, error) {
 			return nil, untrustedError(in.Foreign[name])
 		}
 	}
+	in.readRefusals(x.Status.GetCondition(xpv2.TypeSynced), x.Status.RefusedVMs)
 	in.readSpec(req)
 	return in, nil
 }
@@ -115,7 +123,6 @@ func (in *Input) readSpec(req *fnv1.RunFunctionRequest) {
 	in.Roster = roster.New(in.Owner.Base(), in.Spec, in.readInventories(req))
 	in.readClasses(req)
 	if in.SpecErr == nil {
-		in.defaultVersions()
 		in.SpecErr = in.validate()
 	}
 }
@@ -129,6 +136,7 @@ func ownerOf(x *xr) (Owner, error) {
 		UID:         string(x.Metadata.UID),
 		Namespace:   x.Metadata.Namespace,
 		AllowDelete: x.Metadata.Annotations[v1alpha1.AnnotationAllowDelete] == "true",
+		Abandoned:   strings.Fields(strings.ReplaceAll(x.Metadata.Annotations[topology.AnnotationDeleteVMs], ",", " ")),
 	}
 	if c := x.Status.GetCondition(xpv2.TypeSynced); c.ObservedGeneration != 0 {
 		o.Unsynced = c.Status != corev1.ConditionTrue || c.ObservedGeneration < x.Metadata.Generation
@@ -154,7 +162,7 @@ func (in *Input) observe(name string, r *fnv1.Resource) error {
 		return in.observeCluster(r)
 	case name == nameConnection:
 		return in.observeSecret(r)
-	case strings.HasPrefix(name, prefixVM), strings.HasPrefix(name, prefixEndpoint):
+	case strings.HasPrefix(name, prefixVM), strings.HasPrefix(name, prefixEndpoint), strings.HasPrefix(name, prefixReservation):
 		return in.observeRecorded(name, r)
 	case strings.HasPrefix(name, prefixVMUsage), strings.HasPrefix(name, prefixEndpointUsage):
 		in.Usages[name] = &protection.Usage{}
@@ -173,8 +181,8 @@ func (in *Input) observe(name string, r *fnv1.Resource) error {
 	return nil
 }
 
-// observeRecorded adds a VM or an endpoint resource. Earlier pipeline steps may use the same name prefixes, so an object is ignored if it
-// has neither the label nor the annotation of a class.
+// observeRecorded adds a VM, a reservation or an endpoint resource. Earlier pipeline steps may use the same name prefixes, so an object is
+// ignored if it has neither the label nor the annotation of a class.
 func (in *Input) observeRecorded(name string, r *fnv1.Resource) error {
 	u := &unstructured.Unstructured{Object: r.GetResource().AsMap()}
 	if u.GetLabels()[topology.LabelClass] == "" && u.GetAnnotations()[topology.AnnotationRecord] == "" {
@@ -192,9 +200,12 @@ func (in *Input) observeRecorded(name string, r *fnv1.Resource) error {
 		return err
 	}
 
-	if resource.Referenced = true; strings.HasPrefix(name, prefixVM) {
+	switch resource.Referenced = true; {
+	case strings.HasPrefix(name, prefixVM):
 		in.VMs[short] = resource
-	} else {
+	case strings.HasPrefix(name, prefixReservation):
+		in.Reservations[short] = resource
+	default:
 		in.EndpointResources[short] = resource
 	}
 	return nil
@@ -261,9 +272,10 @@ func (in *Input) observeCluster(r *fnv1.Resource) error {
 			Exists: true, Deleting: meta.WasDeleted(c), Paused: meta.IsPaused(c), Approved: c.Status.AtProvider.ControlPlanes.Approved,
 			Bootstrapped: c.GetAnnotations()[v1alpha1.AnnotationBootstrapped] != "" || c.Status.AtProvider.BootstrappedBy != "",
 			Ready:        roster.ConditionOf(c, xpv2.TypeReady), Transitioning: roster.ConditionOf(c, v1alpha1.TypeTransitioning),
+			Removed: c.RemovedMachines(),
 		},
 		Synced: roster.ConditionOf(c, xpv2.TypeSynced), Connection: r.GetConnectionDetails(), Running: c.Status.AtProvider.Versions,
-		Endpoint: c.Spec.ForProvider.Endpoint, Versions: c.Spec.ForProvider.Versions, Spec: specOf(r.GetResource()),
+		Endpoint: c.Spec.ForProvider.Endpoint, Object: c, Spec: specOf(r.GetResource()), Orphaned: isOrphaned(r.GetResource().AsMap()),
 	}
 	for _, member := range c.Status.AtProvider.Etcd.Members {
 		in.Cluster.EtcdMachines = append(in.Cluster.EtcdMachines, member.Machine)
@@ -303,7 +315,7 @@ func (in *Input) observeMachine(name string, s *structpb.Struct, isReferenced bo
 		return err
 	}
 	m := &Machine{
-		Machine: roster.Observe(name, o), VM: o.GetAnnotations()[topology.AnnotationVM], Install: o.Spec.ForProvider.Install, Spec: specOf(s),
+		Machine: roster.Observe(name, o), VM: o.GetAnnotations()[topology.AnnotationVM], Object: o, Spec: specOf(s),
 		Synced: roster.ConditionOf(o, xpv2.TypeSynced), Configured: roster.ConditionOf(o, v1alpha1.TypeConfigApplied),
 		EtcdBlocked: o.Status.AtProvider.Etcd != nil && o.Status.AtProvider.Etcd.Blocked,
 	}

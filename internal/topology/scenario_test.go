@@ -12,6 +12,7 @@ import (
 	fnv1 "github.com/crossplane/function-sdk-go/proto/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
@@ -23,6 +24,9 @@ import (
 //	inventory <name> <machine>[=(<state>[,<address>])]…  what a TalosInventory has; a machine is Free if nothing else is said
 //	class <option>…      create or replace the machine class; see setClass
 //	foreign <name>       add a VM of another topology
+//	hold <kind> <address>  add a reservation (ConfigMap) or a VM with an address in another namespace
+//	quota                forbid the composed resource in the input, or none
+//	vms                  list the placement of the VMs
 //	boot                 run the provider of the VMs and the Usage controller once
 //	removed              finish the removals that are in progress
 //	converge [quiet] [infrastructure] [provider]  run all controllers, except those named, until nothing changes
@@ -62,6 +66,14 @@ func TestScenarios(t *testing.T) {
 			case "foreign":
 				c.addForeignVM(d.CmdArgs[0].Key)
 				return ""
+			case "hold":
+				c.holdAddress(d.CmdArgs[0].Key, d.CmdArgs[1].Key)
+				return ""
+			case "quota":
+				c.forbidden = strings.TrimSpace(d.Input)
+				return ""
+			case "vms":
+				return c.describeVMs()
 			case "boot":
 				c.runInfrastructure()
 				c.runUsages()
@@ -240,6 +252,7 @@ func (c *core) stock(name string, machines []datadriven.CmdArg) {
 //	unreachable <name> <policy>
 //	set <field of spec> <value>
 //	allow-delete
+//	delete-vm <name>
 func (c *core) declare(text string, claim bool) error {
 	spec := map[string]any{
 		"endpoint": "https://192.0.2.10:6443",
@@ -295,6 +308,8 @@ func (c *core) declare(text string, claim bool) error {
 			machines[words[1]]["unreachable"] = map[string]any{"policy": words[2]}
 		case "set":
 			spec[words[1]] = strings.TrimSpace(strings.SplitN(line, words[1], 2)[1])
+		case "delete-vm":
+			c.xr.SetAnnotations(map[string]string{topology.AnnotationDeleteVMs: words[1]})
 		case "allow-delete":
 			c.xr.SetAnnotations(map[string]string{v1alpha1.AnnotationAllowDelete: "true"})
 		default:

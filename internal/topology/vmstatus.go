@@ -25,6 +25,7 @@ func vmStatuses(in *Input, p Plan) []topology.VMStatus {
 	for _, v := range p.VMs {
 		s := topology.VMStatus{
 			Machine: v.Name, Pool: v.Record.Pool, Class: v.Record.Class, Resource: v.resource(in), Address: v.Report.Address, Outdated: v.Outdated,
+			FailureDomain: v.FailureDomain, AssignedAddress: v.AssignedAddress, TalosVersion: v.TalosVersion,
 		}
 		if v.VM != nil || v.New {
 			s.Revision = v.Record.revision()
@@ -47,6 +48,9 @@ func (v PlannedVM) state(in *Input, p Plan) (state, message string) {
 	}
 
 	switch {
+	case in.isRefused(v.Name) && !v.Unwanted:
+		return topology.ReasonVMFailed, "The API server refuses the VM or its TalosMachine, and the events of the topology have the error. " +
+			"Resumes automatically when the cause is fixed. " + replace
 	case v.New:
 		return topology.ReasonProvisioning, ""
 	case v.Waiting != "":
@@ -90,7 +94,8 @@ func (v PlannedVM) startupState(in *Input, replace string) (state, message strin
 	switch {
 	case v.Machine == nil && v.MayBeUntracked() && !v.IsUsable():
 		return topology.ReasonVMKept, fmt.Sprintf("The VM has no TalosMachine, but may still be a cluster member. Restore its pool and its "+
-			"class to manage it again. To delete it without a drain, add %s to spec.removals", v.Name)
+			"class to manage it again. To delete it without a drain, add %s to spec.removals and annotate the topology with %s: %[1]s", v.Name,
+			topology.AnnotationDeleteVMs)
 	case v.Report.Waiting != "" && in.Now.Sub(v.VM.Created) >= timeout:
 		return topology.ReasonNoAddress, fmt.Sprintf("The VM was created more than %s ago, but %s. Check its console. %s",
 			duration.HumanDuration(timeout), v.Report.Waiting, replace)

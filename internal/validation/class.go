@@ -10,6 +10,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/planner"
+	"github.com/maesh/provider-ichor/internal/machineclass"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
@@ -107,6 +108,7 @@ func (classes approvedClasses) clusters(existing *v1alpha1.TalosCluster, t *topo
 		c.Spec.ForProvider = p
 		return []*v1alpha1.TalosCluster{c}
 	}
+	p.Network = roster.Network(t.Spec, classes[t.Spec.ControlPlanes.From.Class], existing)
 	p.Endpoint, p.Versions = cmp.Or(p.Endpoint, c.Spec.ForProvider.Endpoint), classes.versions(existing, t.Spec)
 	if c.Spec.ForProvider = p; p.Versions != (v1alpha1.ClusterVersions{}) {
 		return []*v1alpha1.TalosCluster{c}
@@ -118,18 +120,23 @@ func (classes approvedClasses) clusters(existing *v1alpha1.TalosCluster, t *topo
 }
 
 // allSamples returns one machine for each group that uses a class or an inventory, because its real machines are known only later.
-func (classes approvedClasses) allSamples(s topology.TalosTopologySpec) []roster.Machine {
+func (classes approvedClasses) allSamples(t *topology.TalosTopology) []roster.Machine {
 	var out []roster.Machine
+	s := t.Spec
 	for _, g := range roster.ClassGroups(s) {
 		m := topology.Machine{Name: g.MachineName(1), Address: "192.0.2.1", HardwareAddress: "00:00:5e:00:53:01"}
-		install := v1alpha1.MachineInstall{Disk: "/dev/sda"}
+		settings := machineclass.Settings{Install: v1alpha1.MachineInstall{Disk: "/dev/sda"}}
 		if class := classes[g.From.Class]; class != nil {
-			install = class.Spec.Install
+			at := g.SamplePlacement(class)
+			m.Zone, m.Address, settings.Install = at.FailureDomain, cmp.Or(at.AssignedAddress, m.Address), class.Spec.Install
+			if use, problem := g.Resolve(class, t.GetNamespace(), t.GetName()); problem == nil {
+				settings, _ = use.Settings(g.Machine(m.Name, at)) // Resolve has rendered them.
+			}
 			if class.Spec.VM.HardwareAddress == "" {
 				m.HardwareAddress = ""
 			}
 		}
-		out = append(out, roster.FromClass(g, m, install, false))
+		out = append(out, roster.FromClass(g, m, settings))
 	}
 	for _, p := range s.Pools {
 		if p.From != nil && p.From.Class == "" {

@@ -19,16 +19,20 @@ type fieldNames map[string]group
 type group struct {
 	field   string
 	patches int
+	// class is empty for a listed machine. Otherwise its patches follow those of the group.
+	class string
 }
 
 func newFieldNames(t *topology.TalosTopology, machines []roster.Machine) fieldNames {
-	groups := map[string]group{"": {"spec.controlPlanes", len(t.Spec.ControlPlanes.ConfigPatches)}}
+	groups := map[string]group{"": {field: "spec.controlPlanes", patches: len(t.Spec.ControlPlanes.ConfigPatches)}}
 	for i, p := range t.Spec.Pools {
-		groups[p.Name] = group{fmt.Sprintf("spec.pools[%d]", i), len(p.ConfigPatches)}
+		groups[p.Name] = group{field: fmt.Sprintf("spec.pools[%d]", i), patches: len(p.ConfigPatches)}
 	}
 	names := fieldNames{}
 	for _, m := range machines {
-		names[t.GetName()+"-"+m.Name] = groups[m.Pool]
+		g := groups[m.Pool]
+		g.class = m.Class
+		names[t.GetName()+"-"+m.Name] = g
 	}
 	return names
 }
@@ -42,6 +46,8 @@ func (n fieldNames) translate(machine, message string) string {
 			return fmt.Sprintf("spec.configPatches[%d]", i)
 		case i < g.patches:
 			return fmt.Sprintf("%s.configPatches[%d]", g.field, i)
+		case g.class != "":
+			return fmt.Sprintf("a patch of TalosMachineClass %q", g.class)
 		default:
 			return fmt.Sprintf("configPatches[%d]", i-g.patches)
 		}

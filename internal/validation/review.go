@@ -64,7 +64,7 @@ func (j *Validator) ReviewTopology(
 		from = approved.stateOf(existing, before)
 	}
 	report := j.Review(ctx, from, approved.stateOf(existing, now))
-	names := newFieldNames(now, slices.Concat(roster.List(now.Spec), approved.allSamples(now.Spec)))
+	names := newFieldNames(now, slices.Concat(roster.List(now.Spec), approved.allSamples(now)))
 	for i, f := range report {
 		report[i].Message = names.translate(f.Machine, f.Message)
 	}
@@ -79,7 +79,7 @@ func (classes approvedClasses) stateOf(existing *v1alpha1.TalosCluster, t *topol
 			s.Machines = append(s.Machines, machineOf(s.Cluster, m))
 		}
 	}
-	for _, m := range classes.allSamples(t.Spec) {
+	for _, m := range classes.allSamples(t) {
 		s.samples = append(s.samples, machineOf(s.Cluster, m))
 	}
 	return s

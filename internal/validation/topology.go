@@ -71,7 +71,7 @@ func (j *Validator) checkResources(
 	if err := roster.CheckDuplicates(listed); err != nil {
 		return err
 	}
-	samples := classes.allSamples(t.Spec)
+	samples := classes.allSamples(t)
 	names := newFieldNames(t, slices.Concat(listed, samples))
 	var first error
 	for _, c := range classes.clusters(existing, t) {

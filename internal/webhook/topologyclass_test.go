@@ -52,6 +52,10 @@ func TestTopologyWithClass(t *testing.T) {
 	}
 	create(t, named("", withVersionsAndParameters), named("-unapproved", unapprovedClass), newCluster(ns, "existing", 3),
 		named("-foreign", func(s *v1alpha1.TalosMachineClassSpec) { s.Namespaces = []string{"other"} }),
+		named("-agent", func(s *v1alpha1.TalosMachineClassSpec) { s.Extensions = []string{"qemu-guest-agent"} }),
+		named("-patch", func(s *v1alpha1.TalosMachineClassSpec) {
+			s.ConfigPatches = []v1alpha1.ClassPatch{{Inline: "machine: {unknown: 1}"}}
+		}),
 		named("-mac", func(s *v1alpha1.TalosMachineClassSpec) { s.VM.HardwareAddress = "object.status.mac" }))
 	warned := &warnings{}
 	config := rest.CopyConfig(hook.config)
@@ -93,6 +97,9 @@ func TestTopologyWithClass(t *testing.T) {
 		"ControlPlanePatch":   {spec: "controlPlanes: {" + badPatch + "}", denied: `machine "cp-1"`},
 		"PoolPatch":           {spec: pool("from: {class: CLASS}, " + badPatch), denied: `machine "workers-1"`},
 		"PatchWithoutClass":   {spec: pool("from: {class: missing}, " + badPatch), denied: `machine "workers-1"`, warning: "does not exist"},
+		"ClassPatch":          {spec: pool("from: {class: CLASS-patch}"), denied: "a patch of TalosMachineClass"},
+		"MoreExtensions":      {spec: pool("from: {class: CLASS-agent}, installer: {extensions: [iscsi-tools]}")},
+		"ImageForExtensions":  {spec: pool("from: {class: CLASS-agent}, installer: {image: 'example.org/a:v1'}"), denied: "requires extensions"},
 		"PoolSetting":         {spec: pool("from: {class: CLASS}, drain: {afterTimeout: Never}"), denied: "drain.afterTimeout"},
 		"HardwareAddress":     {spec: pool("from: {class: CLASS-mac}, " + macPatch)},
 		"NoHardwareAddress":   {spec: pool("from: {class: CLASS}, " + macPatch), denied: "hardwareAddress"},

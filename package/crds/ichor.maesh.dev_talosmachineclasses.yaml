@@ -63,11 +63,49 @@ spec:
             description: A TalosMachineClassSpec describes how to create one machine,
               and who may use the class.
             properties:
+              addresses:
+                description: |-
+                  Addresses lists IPv4 ranges, such as 192.0.2.10-192.0.2.99, with at most 4096 addresses in total. Each new VM gets one address as
+                  machine.address, and the template must pass it to the guest. No two VMs of a management cluster get the same address. VMs outside of
+                  a list that is not empty are replaced. Default: none.
+                items:
+                  maxLength: 31
+                  type: string
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: set
               approved:
                 description: |-
                   Approved allows topologies to use the class. Its VMs then receive cluster secrets without a separate approval. Setting it, and any
                   change to an approved class, requires the RBAC verb approve on talosmachineclasses. Default: false.
                 type: boolean
+              configPatches:
+                description: |-
+                  ConfigPatches are applied to each machine in order, after the patches of its topology. A change is rolled out to the existing
+                  machines. Default: none.
+                items:
+                  description: A ClassPatch is a configuration patch for the machines
+                    of a class.
+                  properties:
+                    inline:
+                      description: |-
+                        Inline is the text of the patch, with the same expressions as vm.template. The patches of a class can have 32 KiB in total. They
+                        are not confidential. Required.
+                      minLength: 1
+                      type: string
+                    scope:
+                      description: 'Scope selects the machines that the patch applies
+                        to: All, ControlPlane or Worker. Default: All.'
+                      maxLength: 253
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be All, ControlPlane or Worker
+                        rule: self in ['All', 'ControlPlane', 'Worker']
+                  required:
+                  - inline
+                  type: object
+                maxItems: 16
+                type: array
               endpoint:
                 description: |-
                   Endpoint supplies the Kubernetes API endpoint of a topology that uses the class for its control plane and has no spec.endpoint.
@@ -113,6 +151,29 @@ spec:
                 required:
                 - url
                 type: object
+              extensions:
+                description: |-
+                  Extensions lists the official system extensions that each machine must have. Include all extensions of the boot image. A topology
+                  can add extensions, but cannot set installer.image or installer.schematic. A change reinstalls Talos. Default: none.
+                items:
+                  maxLength: 128
+                  pattern: ^([0-9a-z][0-9a-z._-]*/)?[0-9a-z][0-9a-z._-]*$
+                  type: string
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: set
+              failureDomains:
+                description: |-
+                  FailureDomains lists the hosts, racks or zones that fail independently. Each new VM gets the least used one of its pool or control
+                  plane, as machine.failureDomain and as the topology.kubernetes.io/zone label of its Node. VMs outside of a list that is not empty
+                  are replaced. Default: none.
+                items:
+                  maxLength: 63
+                  pattern: ^[0-9A-Za-z]([-0-9A-Za-z._]*[0-9A-Za-z])?$
+                  type: string
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: set
               install:
                 description: Install selects the install disk, unless the pool or
                   controlPlanes sets one. Required.
@@ -212,6 +273,80 @@ spec:
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: set
+              network:
+                description: |-
+                  Network specifies the networks of a topology that uses the class for its control plane and has no spec.network. Changing it does
+                  not affect existing clusters. Default: the defaults of a topology.
+                properties:
+                  cni:
+                    description: 'CNI is the network plugin that Talos deploys: flannel,
+                      or none if you install your own. Default: flannel.'
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be flannel, or none if you install your own CNI
+                      rule: self in ['flannel', 'none']
+                  dnsDomain:
+                    description: 'DNSDomain is the DNS domain of the cluster. Default:
+                      cluster.local.'
+                    maxLength: 253
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a lowercase domain name, such as cluster.local
+                      rule: self.matches('^[0-9a-z]([-0-9a-z]*[0-9a-z])?([.][0-9a-z]([-0-9a-z]*[0-9a-z])?)*$')
+                  podCIDRs:
+                    description: 'PodCIDRs lists the pod address ranges: at most one
+                      IPv4 and one IPv6 CIDR. They must not overlap serviceCIDRs.
+                      Default: 10.244.0.0/16.'
+                    items:
+                      maxLength: 64
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be a CIDR without host bits, such as 10.244.0.0/16
+                        rule: isCIDR(self) && cidr(self).masked() == cidr(self)
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    x-kubernetes-validations:
+                    - message: there can be at most one IPv4 CIDR and one IPv6 CIDR
+                      messageExpression: 'self.join('' and '') + '': there can be
+                        at most one IPv4 CIDR and one IPv6 CIDR'''
+                      rule: self.filter(c, isCIDR(c) && cidr(c).ip().family() == 4).size()
+                        <= 1 && self.filter(c, isCIDR(c) && cidr(c).ip().family()
+                        == 6).size() <= 1
+                  serviceCIDRs:
+                    description: 'ServiceCIDRs lists the Service address ranges: at
+                      most one IPv4 and one IPv6 CIDR. Default: 10.96.0.0/12.'
+                    items:
+                      maxLength: 64
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be a CIDR without host bits, such as 10.96.0.0/12
+                        rule: isCIDR(self) && cidr(self).masked() == cidr(self)
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    x-kubernetes-validations:
+                    - message: there can be at most one IPv4 CIDR and one IPv6 CIDR
+                      messageExpression: 'self.join('' and '') + '': there can be
+                        at most one IPv4 CIDR and one IPv6 CIDR'''
+                      rule: self.filter(c, isCIDR(c) && cidr(c).ip().family() == 4).size()
+                        <= 1 && self.filter(c, isCIDR(c) && cidr(c).ip().family()
+                        == 6).size() <= 1
+                type: object
+                x-kubernetes-validations:
+                - message: podCIDRs and serviceCIDRs must not overlap. The defaults
+                    are 10.244.0.0/16 and 10.96.0.0/12
+                  messageExpression: '''podCIDRs '' + (has(self.podCIDRs) && self.podCIDRs.size()
+                    > 0 ? self.podCIDRs.join('', '') : ''10.244.0.0/16 (by default)'')
+                    + '' and serviceCIDRs '' + (has(self.serviceCIDRs) && self.serviceCIDRs.size()
+                    > 0 ? self.serviceCIDRs.join('', '') : ''10.96.0.0/12 (by default)'')
+                    + '' must not overlap'''
+                  rule: '[has(self.podCIDRs) && self.podCIDRs.size() > 0 ? self.podCIDRs
+                    : [''10.244.0.0/16'']].all(pods, [has(self.serviceCIDRs) && self.serviceCIDRs.size()
+                    > 0 ? self.serviceCIDRs : [''10.96.0.0/12'']].all(services, pods.all(p,
+                    services.all(s, !isCIDR(p) || !isCIDR(s) || !(cidr(p).containsCIDR(s)
+                    || cidr(s).containsCIDR(p))))))'
               parameters:
                 description: 'Parameters declares the values that a topology may set
                   in from.parameters. Templates read them as params.<name>. Default:
@@ -310,8 +445,9 @@ spec:
                   machine must boot Talos in maintenance mode. Required.
                 properties:
                   address:
-                    description: Address returns the address of the machine's Talos
-                      API, such as object.status.atProvider.ipv4Address. Required.
+                    description: |-
+                      Address returns the address of the machine's Talos API, such as object.status.atProvider.ipv4Address. Required unless the class
+                      has addresses. Default: machine.address.
                     maxLength: 2048
                     minLength: 1
                     type: string
@@ -347,12 +483,21 @@ spec:
                       a cluster. Default: the VM is ready when it has an address.'
                     maxLength: 2048
                     type: string
+                  talosUpgrade:
+                    description: |-
+                      TalosUpgrade specifies the effect of a new versions.talos. InPlace upgrades the running VMs. Replace creates a new VM for each
+                      machine, after the same checks and in the same order, and requires cluster.talosVersion in the template. Default: InPlace.
+                    enum:
+                    - InPlace
+                    - Replace
+                    type: string
                   template:
                     description: |-
                       Template is one namespaced resource of another provider, or a composite resource. It must not set a name or a namespace. Strings can
-                      contain CEL expressions as `${...}`, with the variables machine (name, role, pool), cluster (name, namespace) and params. A string
-                      that is a single expression takes the type of its result. Write `$${` for a literal `${`. If the rendered template changes, the VMs
-                      are replaced one at a time. Required.
+                      contain CEL expressions as `${...}`, with the variables machine (name, role, pool, failureDomain, address), cluster (name, namespace,
+                      talosVersion) and params. talosVersion is the version of the cluster when the VM is created. A string that is a single expression
+                      takes the type of its result. Write `$${` for a literal `${`. If the rendered template changes, the VMs are replaced one at a time.
+                      Required.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   uuid:
@@ -362,7 +507,6 @@ spec:
                     maxLength: 2048
                     type: string
                 required:
-                - address
                 - template
                 type: object
             required:

@@ -17,6 +17,14 @@ const (
 	AnnotationRecord = Group + "/record"
 	// AnnotationVM on a TalosMachine identifies its VM, as <kind>/<name>.
 	AnnotationVM = Group + "/vm"
+	// AnnotationImageVersion on a TalosMachine holds the Talos version that its VM was created with, if its class has talosUpgrade:
+	// Replace. The provider does not upgrade the machine to another version.
+	AnnotationImageVersion = Group + "/image-version"
+	// AnnotationDeleteVMs on a topology lists machine names, separated by commas. If such a machine is in spec.removals and has no
+	// TalosMachine, its VM is deleted without a drain. The VM of an etcd member is still kept.
+	AnnotationDeleteVMs = Group + "/delete-vms"
+	// LabelReservation marks a ConfigMap that reserves an address, and a VM that has such an address.
+	LabelReservation = Group + "/reservation"
 )
 
 // A ClassSource specifies the TalosMachineClass that creates the control plane nodes.
@@ -77,6 +85,18 @@ type VMStatus struct {
 	// +optional
 	Address string `json:"address,omitempty"`
 
+	// FailureDomain is the failure domain that the class has assigned to the VM.
+	// +optional
+	FailureDomain string `json:"failureDomain,omitempty"`
+
+	// AssignedAddress is the address that the class has assigned to the VM.
+	// +optional
+	AssignedAddress string `json:"assignedAddress,omitempty"`
+
+	// TalosVersion is the value of cluster.talosVersion in the template of the VM. It does not change in an upgrade.
+	// +optional
+	TalosVersion string `json:"talosVersion,omitempty"`
+
 	// Revision is a digest of the class name and the rendered template that the VM was created from.
 	// +optional
 	Revision string `json:"revision,omitempty"`
@@ -84,4 +104,16 @@ type VMStatus struct {
 	// Outdated is true if the class or its parameters now give a different revision, so that the VM will be replaced.
 	// +optional
 	Outdated bool `json:"outdated,omitempty"`
+}
+
+// A VMRefusal records that the API server has refused to create a VM, for example because of a ResourceQuota.
+type VMRefusal struct {
+	// Machine is the name of the machine within the topology.
+	Machine string `json:"machine"`
+
+	// Message is the error of the API server.
+	Message string `json:"message"`
+
+	// RetryAt is the time of the next attempt to create a VM for the pool or the control plane of the machine.
+	RetryAt metav1.Time `json:"retryAt"`
 }

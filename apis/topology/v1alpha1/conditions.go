@@ -88,9 +88,10 @@ const (
 	ReasonClassNotAllowed = "ClassNotAllowed"
 	// ReasonTemplateInvalid means that a parameter is not allowed, or that the template cannot be rendered. Its VMs are left unchanged.
 	ReasonTemplateInvalid = "TemplateInvalid"
-	// ReasonLimitReached means that another VM would exceed maxMachines of the class, or the size limit of a topology.
+	// ReasonLimitReached means that another VM would exceed maxMachines or the addresses of the class, or the size limit of a topology.
 	ReasonLimitReached = "LimitReached"
-	// ReasonVMFailed means that the provider of a VM reports an error, such as an exceeded quota. The VM is not replaced automatically.
+	// ReasonVMFailed means that the provider of a VM reports an error, such as an exceeded quota, or that the API server refuses the VM
+	// or its TalosMachine. The VM is not replaced automatically.
 	ReasonVMFailed = "VMFailed"
 	// ReasonNoAddress means that a new VM was not ready with an address within addressTimeout. The VM is not replaced automatically.
 	ReasonNoAddress = "NoAddress"
@@ -138,6 +139,8 @@ const (
 	ReasonProtecting = "Protecting"
 	// ReasonNothingToProtect means that the topology has no composed resources.
 	ReasonNothingToProtect = "NothingToProtect"
+	// ReasonMachinesOrphaned means that the deletion is allowed but still denied, because it would destroy the VM of an orphaned machine.
+	ReasonMachinesOrphaned = "MachinesOrphaned"
 	// ReasonAllowed means that a user allowed the deletion of the topology and its cluster.
 	ReasonAllowed = "Allowed"
 )

@@ -375,6 +375,15 @@ type TalosTopologyStatus struct {
 	// +listType=atomic
 	VMs []VMStatus `json:"vms,omitempty"`
 
+	// RefusedVMs lists the VMs that the API server has refused recently.
+	// +optional
+	// +listType=atomic
+	RefusedVMs []VMRefusal `json:"refusedVMs,omitempty"`
+
+	// LastNumbers holds the highest number that a VM has had, by name prefix, such as cp or workers. New VMs get higher numbers.
+	// +optional
+	LastNumbers map[string]int `json:"lastNumbers,omitempty"`
+
 	// Endpoint is the Kubernetes API endpoint of the cluster, from spec.endpoint or from the class of controlPlanes.
 	// +optional
 	Endpoint string `json:"endpoint,omitempty"`

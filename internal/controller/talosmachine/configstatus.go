@@ -192,7 +192,7 @@ func (v configWorkflow) markNotApplied(reason, message string) {
 // clusterWaitReasons are the reasons for which a machine waits although it is ready to be changed.
 var clusterWaitReasons = []reasons.Reason{
 	reasons.WaitingForLock, reasons.WaitingForTurn, reasons.RolloutPaused, reasons.OutsideWindow, reasons.CheckUnmet,
-	reasons.Held, reasons.ClusterTransitioning, reasons.NamespaceTerminating, reasons.RolloutStopped,
+	reasons.Held, reasons.ClusterTransitioning, reasons.NamespaceTerminating, reasons.RolloutStopped, reasons.AwaitingReplacement,
 }
 
 // waitReason returns the condition reason for a wait: the external cause if there is one, and otherwise the pending change.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
@@ -15,6 +16,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
+	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 // A finalizer retains a TalosMachine until its machine is removed, or is orphaned while the removal is still reversible. It is the only
@@ -61,13 +63,36 @@ func (f *finalizer) finalize(ctx context.Context, mg *v1alpha1.TalosMachine) err
 		return err
 	}
 	holder := holderOf(mg, purposeRemoval)
-	if !mg.Spec.ForProvider.Approved || (record != nil && record.Completed) {
+	isCompleted := record != nil && record.Completed
+	if isCompleted {
+		if err := f.confirmRemoval(ctx, mg); err != nil {
+			return err
+		}
+	}
+	if !mg.Spec.ForProvider.Approved || isCompleted {
 		return f.locks.Release(ctx, clusterOf(mg), holder)
 	}
 	if !mg.LeftAlone() {
 		return errors.New("the removal of the machine is not complete")
 	}
 	return f.orphan(ctx, mg, record, holder)
+}
+
+// maxConfirmations limits the UIDs in AnnotationRemovedMachines. A topology removes one machine at a time, and reads them in between.
+const maxConfirmations = 32
+
+// confirmRemoval records the completed removal of a machine from a class in its TalosCluster, so that its topology can delete the VM.
+func (f *finalizer) confirmRemoval(ctx context.Context, mg *v1alpha1.TalosMachine) error {
+	if !survey.SpecFacts(mg).HasVM {
+		return nil
+	}
+	return f.updateCluster(ctx, mg, func(c *v1alpha1.TalosCluster) error {
+		if all := c.RemovedMachines(); !slices.Contains(all, string(mg.GetUID())) {
+			all = append(all[max(len(all)+1-maxConfirmations, 0):], string(mg.GetUID()))
+			meta.AddAnnotations(c, map[string]string{v1alpha1.AnnotationRemovedMachines: strings.Join(all, ",")})
+		}
+		return nil
+	})
 }
 
 // orphan cancels any disruption in progress on a machine that is being orphaned, if the disruption is still reversible.

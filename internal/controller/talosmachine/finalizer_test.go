@@ -7,10 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	clienttesting "k8s.io/client-go/testing"
 
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/disruption"
@@ -97,6 +99,28 @@ func TestFinalizerReleasesLock(t *testing.T) {
 			b.must(b.letGo("cp-4"))
 			if info := b.lockHolder(); info != nil {
 				t.Errorf("the lock is held by %+v, whose object is gone", info)
+			}
+		})
+	}
+}
+
+func TestFinalizerConfirmsOnlyCompletedRemovalOfVM(t *testing.T) {
+	earlier := strings.Repeat("old,", maxConfirmations-1) + "last"
+	for name, isCompleted := range map[string]bool{"Completed": true, "Canceled": false} {
+		t.Run(name, func(t *testing.T) {
+			b := newBench(t, 3, four, nil)
+			c, want := b.cluster(), earlier
+			meta.AddAnnotations(c, map[string]string{v1alpha1.AnnotationRemovedMachines: earlier})
+			b.must(b.mgmt.Update(t.Context(), c))
+			if b.annotate("cp-4", topology.AnnotationVM, "VM/cp-4"); isCompleted {
+				b.annotate("cp-4", v1alpha1.AnnotationRemovalRecord, `{"uuid":"u","completed":true}`)
+				want = strings.TrimPrefix(earlier, "old,") + "," + string(b.get("cp-4").GetUID())
+			} else {
+				b.callOff("cp-4")
+			}
+			b.must(b.letGo("cp-4"))
+			if got := strings.Join(b.cluster().RemovedMachines(), ","); got != want {
+				t.Errorf("the confirmed removals are %q, want %q", got, want)
 			}
 		})
 	}

@@ -131,6 +131,7 @@ func (h change) next() step.Decision {
 			h.awaitOrder,
 			h.checkGuards,
 			h.takeSnapshot,
+			h.awaitReplacement,
 			h.verifyRemainingKeys,
 			h.stage,
 		)

@@ -95,3 +95,14 @@ func (h change) refuseFailedUpgrade() step.Decision {
 		"%s failed to boot Talos %s and fell back to its previous version. No other machine is upgraded",
 		h.Machine.Name, h.c.Upgrade.Version)}
 }
+
+// awaitReplacement leaves a new Talos version to the topology, if the class of the machine replaces its VMs. It follows all checks of an
+// upgrade, so that they also apply to the replacement. A VM that was created with this version has a wrong image, and is upgraded.
+func (h change) awaitReplacement() step.Decision {
+	version := h.c.Upgrade.Version
+	if !h.c.IsUpgrade() || h.Machine.ImageVersion == "" || h.Machine.ImageVersion == version || facts.Is(h.Live.TalosVersion, version) {
+		return nil
+	}
+	return step.Wait{Reason: reasons.AwaitingReplacement, Lock: step.ReleaseLock, Message: h.Machine.Name + " gets Talos " + version +
+		" through a new VM. The VMsReady condition of its topology shows the progress"}
+}

@@ -205,6 +205,8 @@ type Machine struct {
 
 	// Disposable is true if the machine and its disks are destroyed after the TalosMachine is deleted.
 	Disposable bool
+	// ImageVersion is the Talos version that its VM was created with, if a new VM replaces it for any other version. Otherwise it is empty.
+	ImageVersion string
 	// HasVM is true if a topology has created the machine as a VM, which it deletes after the TalosMachine.
 	HasVM bool
 
@@ -471,7 +473,7 @@ func (m Machine) IsApprovedControlPlane() bool {
 func (m Machine) IsKeptOut() bool { return m.Record != nil && m.Record.KeptOut }
 
 // CanOrphan reports whether the machine keeps running after only its TalosMachine is deleted. Messages must not suggest orphaning any
-// other machine, because it would be destroyed without a drain and while it is an etcd member.
+// other machine: a disposable one would be destroyed without a drain, and a topology creates the TalosMachine of a VM again.
 func (m Machine) CanOrphan() bool { return !m.Disposable && !m.HasVM }
 
 // APIServers returns the machines that run a Kubernetes API server, including those that are currently down.

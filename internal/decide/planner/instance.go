@@ -9,6 +9,8 @@ import (
 
 // An Instance is a machine that comes from a class. It has a VM, a TalosMachine or both, unless it is new.
 type Instance struct {
+	Placement
+
 	Name string
 	// Group is nil while the spec is invalid, or if the pool of the machine no longer exists or no longer uses a class.
 	Group *Group
@@ -18,6 +20,8 @@ type Instance struct {
 	Report  Report
 	// New is true if the VM is created now. Outdated is true if the class now renders a different VM.
 	New, Outdated bool
+	// IsReserving is true for a new machine whose VM waits until its address is reserved.
+	IsReserving bool
 	// Unwanted is true if the machine no longer counts toward the size of its group. Leaving is true if its TalosMachine is being deleted.
 	Unwanted, Leaving bool
 	// Conflict names another machine that has the address that the VM reports.
@@ -26,11 +30,15 @@ type Instance struct {
 	// Next is the history to record. KeepVM and KeepUsage are true if the VM and its Usage are desired.
 	Next              History
 	KeepVM, KeepUsage bool
+	// OrphanVM is true if the VM must keep running when its object is deleted.
+	OrphanVM bool
 	// Waiting explains why a VM without a TalosMachine is not deleted yet, if that needs a user.
 	Waiting string
 
 	// history is the observed one.
 	history History
+	// supersededBy is the value for Next. repairStop is the reason why the machine cannot be repaired now, or is empty.
+	supersededBy, repairStop string
 }
 
 func (m *Instance) isReady() bool   { return m.Machine != nil && m.Machine.Ready.True() }
@@ -51,6 +59,9 @@ func (m *Instance) isProtected() bool {
 func (m *Instance) wasReady() bool {
 	return m.history.WasReady || m.isReady() || (m.VM == nil && m.HasJoined())
 }
+
+// isUnused reports whether the machine has never been a cluster member, under any TalosMachine.
+func (m *Instance) isUnused() bool { return !m.HasJoined() && !m.history.WasReady }
 
 // HasLiveVM reports whether the VM exists and is not being deleted.
 func (m *Instance) HasLiveVM() bool { return m.VM != nil && !m.VM.Deleting }
@@ -79,16 +90,17 @@ func (m *Instance) ChangedIdentity() string {
 func (p *planning) findInstances() {
 	for i, vm := range p.VMs {
 		m := &Instance{Name: vm.Name, VM: &p.VMs[i], Machine: p.machines[vm.Name], Report: vm.Report, history: vm.History}
-		m.Group = p.group(vm.Role, vm.Pool)
-		m.Outdated, m.Unwanted = vm.Outdated && m.IsUsable(), m.Machine == nil && (vm.Deleting || vm.Phase == Retiring)
+		m.Group, m.Placement, m.Unwanted = p.group(vm.Role, vm.Pool), vm.Placement, m.Machine == nil && (vm.Deleting || vm.Phase == Retiring)
+		p.markOutdated(m)
 		p.addInstance(m)
 	}
 	for i, m := range p.Machines {
 		if m.HasVM && p.vms[m.Name] == nil && !p.listed.has[m.Name] {
-			p.addInstance(&Instance{Name: m.Name, Machine: &p.Machines[i], Group: p.group(m.Role, m.Pool)})
+			p.addInstance(&Instance{Name: m.Name, Machine: &p.Machines[i], Group: p.group(m.Role, m.Pool), Placement: p.Reservations[m.Name].Placement})
 		}
 	}
 	slices.SortFunc(p.out.Instances, byName)
+	p.countNames()
 }
 
 func byName(a, b *Instance) int { return cmp.Compare(a.Name, b.Name) }

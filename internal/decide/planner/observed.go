@@ -24,6 +24,15 @@ type Observed struct {
 	// ClassVMs holds the object names of all VMs of each class in the namespace, oldest first. Taken holds the unavailable VM names.
 	ClassVMs map[string][]string
 	Taken    map[string]bool
+	// LastNumbers is the value of the last result. It may be outdated or lost.
+	LastNumbers map[string]int
+	// Reservations holds the addresses that the topology has reserved, by machine name. Held holds those that other topologies use.
+	Reservations map[string]Reservation
+	Held         map[string]bool
+	// Seed differs between topologies, so that they select different addresses after a conflict.
+	Seed int
+	// Abandoned names the machines whose VM a user allows to be deleted without a confirmed removal.
+	Abandoned []string
 	// IsComplete is true if Machines includes the machines that were dropped and are still being removed.
 	IsComplete bool
 	// HasPredecessor is true while objects of an earlier topology with this name exist.
@@ -41,6 +50,8 @@ type Spec struct {
 	// Name is the name of the cluster, which is the prefix of the object names.
 	Name          string
 	ControlPlanes int
+	// Talos is the desired Talos version. It is empty while it is not known.
+	Talos string
 	// Listed are the machines in the spec, in spec order. Removals is spec.removals.
 	Listed   []Entry
 	Removals []string
@@ -126,12 +137,21 @@ type Group struct {
 	// IsUsable is false while the class cannot be used, and the VMs of the group are left unchanged. Limit is its maxMachines.
 	IsUsable bool
 	Limit    int
+	// Domains and Addresses list the values that the class assigns to its VMs. Both may be empty.
+	Domains, Addresses []string
+	// HasImage is true if the VMs depend on the Talos version. ReplacesOnUpgrade is true if they are not upgraded in place.
+	HasImage, ReplacesOnUpgrade bool
+	// Refusal is the error with which the API server has recently refused a new VM, or is empty.
+	Refusal string
 	// Measure returns the estimated size of a new VM, or the error of its template. It must be a pure function, and may be nil.
-	Measure func(machine string) (int, error)
+	Measure func(machine string, at Placement) (int, error)
 }
 
 // MachineName returns the name of the group's machine with the given number, such as cp-1 or workers-1.
-func (g Group) MachineName(n int) string { return fmt.Sprintf("%s-%d", cmp.Or(g.Pool, "cp"), n) }
+func (g Group) MachineName(n int) string { return fmt.Sprintf("%s-%d", g.NamePrefix(), n) }
+
+// NamePrefix returns the part of the machine names before the number.
+func (g Group) NamePrefix() string { return cmp.Or(g.Pool, "cp") }
 
 // String returns the name of the group for messages.
 func (g Group) String() string {
@@ -179,12 +199,15 @@ type Cluster struct {
 	EtcdMachines []string
 	// UnhealthyVoters names the TalosMachines whose etcd voter is not known to be healthy.
 	UnhealthyVoters []string
+	// Removed holds the UIDs of the TalosMachines whose removal the provider has confirmed.
+	Removed []string
 }
 
 // A Machine is an existing TalosMachine.
 type Machine struct {
 	Entry
 
+	UID     string
 	Created time.Time
 	// Referenced is true while the topology has a resource reference to the machine. Crossplane deletes referenced resources that are not
 	// desired.
@@ -202,59 +225,11 @@ type Machine struct {
 	Orphaned, Held bool
 	// Voteless is true for a control plane that is not an etcd voter, according to its status.
 	Voteless bool
+	// AwaitsReplacement is true if the machine has passed the checks of an upgrade to the desired Talos version, and is not upgraded.
+	AwaitsReplacement bool
 	// RemovesMember is true if the provider may remove its etcd member while it is unreachable.
 	RemovesMember                        bool
 	Ready, Reachable, Removable, Removal Condition
 }
 
 func (m *Machine) isNodeDown() bool { return !m.NodeNotReadySince.IsZero() }
-
-// A VM is an existing VM, with the values in its record.
-type VM struct {
-	History
-
-	Name, Class, Pool string
-	Role              Role
-	Created           time.Time
-	// Report is the state that the VM reports, and At is its normalized address.
-	Report Report
-	At     string
-	// Referenced is true while the topology has a resource reference to the VM. InUse is true while a Usage prevents its deletion.
-	Referenced, Deleting, InUse bool
-	// Controlled is false if the VM has lost its owner reference, as in a restore. Crossplane deletes only objects that it controls.
-	Controlled bool
-	// Outdated is true if the class of its group now renders a different VM.
-	Outdated bool
-	// IsMachineGone is true if its TalosMachine is known not to exist. A query by label does not prove that.
-	IsMachineGone bool
-}
-
-// A Report is the state that a VM reports. A value that is missing or invalid is empty.
-type Report struct {
-	Address, UUID, HardwareAddress string
-	// Waiting explains why the VM cannot join a cluster yet. It is empty if the VM is ready and reports every value of its class.
-	Waiting string
-	// Error is the error that the provider of the VM reports.
-	Error string
-}
-
-// History describes what has happened to the machine of a VM. It is stored on the VM, and later releases must be able to read it.
-type History struct {
-	Phase Phase `json:"phase,omitempty"`
-	// WasAttached is true once the VM has been in phase Attached, and WasReady is true once its machine has been ready.
-	WasAttached bool `json:"wasAttached,omitempty"`
-	WasReady    bool `json:"wasReady,omitempty"`
-}
-
-// A Phase is the relation between a VM and its TalosMachine. A VM without a TalosMachine may be new or may have left the cluster.
-type Phase string
-
-// Phases of a VM.
-const (
-	// Pending means that the machine has never been approved, so the VM can be deleted at any time.
-	Pending Phase = "Pending"
-	// Attached means that the machine may be a cluster member. If its TalosMachine disappears, it is composed again.
-	Attached Phase = "Attached"
-	// Retiring means that the VM is deleted as soon as it has no TalosMachine.
-	Retiring Phase = "Retiring"
-)

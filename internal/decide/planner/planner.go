@@ -8,7 +8,8 @@
 //	replicas.go, inventory.go   which listed machines a pool with replicas uses
 //	scaledown.go, repair.go     which machines from a class are unwanted; removalorder.go ranks them
 //	vmapproval.go               when a VM gets a TalosMachine, and when that is approved
-//	scaleup.go, replace.go      which VMs are added
+//	outdated.go                 which VMs differ from their class
+//	scaleup.go, replace.go      which VMs are added; names.go and placement.go select their names, failure domains and addresses
 //	removal.go, gate.go         which requested removal advances
 //	vmdeletion.go               when the Usage and the VM of a removed machine are deleted
 package planner
@@ -61,7 +62,9 @@ type planning struct {
 	vms         map[string]*VM
 	instances   map[string]*Instance
 	isRequested map[string]bool
-	// added counts the new VMs of each class, and lastNumber holds the number of the last new VM of each pool.
+	// assigned holds the machine that uses each address.
+	assigned map[string]string
+	// added counts the new VMs of each class, and lastNumber holds the number of the last new VM with each name prefix.
 	added, lastNumber map[string]int
 	addedSize         int
 	isRepairing       bool
@@ -72,7 +75,7 @@ func newPlanning(o Observed) *planning {
 	p := &planning{
 		Observed: o, out: Result{Machines: make([]Desired, 0, n)}, listed: newEntries(o.Listed, n), machines: make(map[string]*Machine, n),
 		machinesAt: make(map[string][]string, n), vms: make(map[string]*VM, len(o.VMs)), instances: make(map[string]*Instance, len(o.VMs)),
-		isRequested: map[string]bool{}, added: map[string]int{}, lastNumber: map[string]int{},
+		isRequested: map[string]bool{}, added: map[string]int{}, lastNumber: map[string]int{}, assigned: map[string]string{},
 	}
 	for i, m := range o.Machines {
 		p.machines[m.Name], p.machinesAt[m.At] = &o.Machines[i], append(p.machinesAt[m.At], m.Name)
@@ -96,6 +99,7 @@ func (p *planning) applyClasses() {
 	for _, m := range p.out.Instances {
 		p.listInstance(m)
 	}
+	p.indexAddresses()
 	for _, g := range p.usableGroups() {
 		p.scaleUp(g)
 	}

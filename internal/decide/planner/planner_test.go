@@ -26,8 +26,8 @@ func settled() Observed {
 			Entry: e, Referenced: true, Joined: true, HasJoined: true, HasVM: true, Ready: yes, Reachable: yes, Removable: yes,
 		})
 		o.VMs = append(o.VMs, VM{
-			Name: e.Name, Pool: e.Pool, Role: e.Role, History: History{Attached, true, true}, Report: Report{Address: e.Name}, At: e.Name,
-			Referenced: true, Controlled: true, InUse: true,
+			Name: e.Name, Pool: e.Pool, Role: e.Role, History: History{Phase: Attached, WasAttached: true, WasReady: true},
+			Report: Report{Address: e.Name}, At: e.Name, Referenced: true, Controlled: true, InUse: true,
 		})
 	}
 	return o
@@ -61,8 +61,11 @@ func TestPlan(t *testing.T) {
 	}
 	measured := func(size int, err error) func(*Observed) {
 		return func(o *Observed) {
-			o.Groups[1].Count, o.Groups[1].Measure = 4, func(string) (int, error) { return size, err }
+			o.Groups[1].Count, o.Groups[1].Measure = 4, func(string, Placement) (int, error) { return size, err }
 		}
+	}
+	deleteVM := func(o *Observed, ago time.Duration) {
+		o.Groups[1].Count, o.Machines, o.VMs[2].Deleting, o.VMs[2].Deleted = 1, o.Machines[:2], true, o.Now.Add(-ago)
 	}
 	big := Entry{Name: "z", Role: Worker, Pool: "w", Source: FromSpec, Approved: true, At: "z"}
 	for name, tc := range map[string]struct {
@@ -79,6 +82,8 @@ func TestPlan(t *testing.T) {
 		"TooLarge":         {measured(MaxSize, nil), "adds w-3LimitReached: only 3 of 4 machines"},
 		"Replaces":         {outdated(func(*Observed) {}), "adds w-3"},
 		"OtherIsUnready":   {outdated(func(o *Observed) { o.Machines[2].Ready = no }), "when these machines are ready: w-2"},
+		"SlowDeletion":     {outdated(func(o *Observed) { deleteVM(o, time.Minute) }), "when w-2 and its VM are deleted"},
+		"StuckDeletion":    {outdated(func(o *Observed) { deleteVM(o, time.Hour) }), "adds w-3"},
 		"InvalidWindow":    {outdated(func(o *Observed) { o.WindowErr = "no such zone" }), "no such zone"},
 		"ClusterPaused":    {outdated(func(o *Observed) { o.Cluster.Paused = true }), "the TalosCluster is paused"},
 		"ClusterNotReady":  {outdated(func(o *Observed) { o.Cluster.Ready = no }), "when the TalosCluster is ready"},

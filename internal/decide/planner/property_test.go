@@ -26,6 +26,7 @@ func TestNoVMIsDeletedEarly(t *testing.T) {
 	}
 	for _, event := range []string{
 		"VM deleted", "crash", "join refused", "removal refused", "removal failed", "dead voter removed", "dead worker removed", "machine lost",
+		"removal canceled",
 	} {
 		if seen[event] == 0 {
 			t.Errorf("the event %q never occurred: %v", event, seen)
@@ -60,22 +61,22 @@ func (w *world) requestRemoval() {
 	}
 }
 
-// loseMachine deletes a TalosMachine without its removal, as a restore can. During a requested removal, that equals removing its finalizer.
+// loseMachine deletes a TalosMachine without its removal, as a restore or a canceled removal can. It may be in any step of a removal.
 func (w *world) loseMachine() {
 	name := w.anyMember()
-	if m := w.machines[name]; m != nil && !m.Allowed && w.boxes[name].Phase == Attached && !slices.Contains(w.removals, name) {
-		delete(w.machines, name)
-		w.seen["machine lost"]++
-		for range 3 { // The planner notices the loss before the next edit.
-			w.round(false)
+	if m := w.machines[name]; m != nil && w.boxes[name].MachineUID == m.UID {
+		if delete(w.machines, name); m.Deleting {
+			w.seen["removal canceled"]++
 		}
+		w.seen["machine lost"]++
+		w.removals = slices.DeleteFunc(w.removals, func(other string) bool { return other == name })
 	}
 }
 
 // converge runs all controllers without failures. A user adds the dead machines to spec.removals, as the conditions advise, if they
-// are not replaced automatically.
+// are not replaced automatically. The user also removes a name from that list while its VM is kept without a TalosMachine.
 func (w *world) converge() {
-	for range 2 {
+	for range 3 {
 		for quiet, rounds := 0, 0; quiet < 3; quiet, rounds = quiet+1, rounds+1 {
 			before := w.String()
 			if w.round(false); w.String() != before {
@@ -86,7 +87,9 @@ func (w *world) converge() {
 			}
 		}
 		for _, name := range sortedKeys(w.boxes) {
-			if w.boxes[name].isDead && !slices.Contains(w.removals, name) {
+			if w.machines[name] == nil {
+				w.removals = slices.DeleteFunc(w.removals, func(other string) bool { return other == name })
+			} else if w.boxes[name].isDead && !slices.Contains(w.removals, name) {
 				w.removals = append(w.removals, name)
 			}
 		}

@@ -11,30 +11,74 @@ import (
 // so a repair that is refused or withdrawn creates no VM.
 func (p *planning) repair(g *Group) {
 	all := p.wanted(g)
-	dead := slices.DeleteFunc(slices.Clone(all), func(m *Instance) bool { return !p.isDead(m, g.RepairAfter) })
-	if g.RepairAfter == 0 || len(dead) == 0 {
+	down := slices.DeleteFunc(slices.Clone(all), func(m *Instance) bool { return !m.isDown() })
+	if g.RepairAfter == 0 || len(down) == 0 {
+		return
+	}
+	outage := p.describeOutage(g, all)
+	for _, m := range down {
+		m.repairStop = p.repairStop(m, outage)
+	}
+	dead := slices.DeleteFunc(down, func(m *Instance) bool {
+		return p.Now.Sub(m.Machine.NodeNotReadySince) < g.RepairAfter || (m.repairStop == "" && p.isRecovering(m))
+	})
+	if len(dead) == 0 {
 		return
 	}
 	first := slices.MinFunc(dead, func(a, b *Instance) int {
 		return cmp.Or(TrueFirst(!a.isProtected(), !b.isProtected()), TrueFirst(a.isAllowed(), b.isAllowed()),
 			a.Machine.NodeNotReadySince.Compare(b.Machine.NodeNotReadySince))
 	})
-	if wait := p.repairWait(g, all, first); wait != "" {
-		p.reportf(g, ReasonRepairStopped, "%s is dead but is not replaced, because %s", first.Name, wait)
+	if first.repairStop != "" {
+		p.reportf(g, ReasonRepairStopped, "%s is dead but is not replaced, because %s", first.Name, first.repairStop)
 	} else if !p.isRepairing {
 		p.isRepairing = true
 		p.request(first.Name)
 	}
 }
 
-// isDead reports whether the Node of a worker has been NotReady for the given time. An unreachable Talos API alone does not count,
-// because the pods of that machine may still run. Neither does a worker that was never ready: its replacement would fail as well.
-func (p *planning) isDead(m *Instance, after time.Duration) bool {
-	return m.Machine != nil && m.wasReady() && !m.isReady() && m.Machine.isNodeDown() && p.Now.Sub(m.Machine.NodeNotReadySince) >= after
+// isDown reports whether the Node of a machine is NotReady. An unreachable Talos API alone does not count, because the pods of that
+// machine may still run. Neither does a machine that was never ready: its replacement would fail as well.
+func (m *Instance) isDown() bool {
+	return m.Machine != nil && m.wasReady() && !m.isReady() && m.Machine.isNodeDown()
 }
 
-// repairWait returns the reason why a dead worker is not replaced, and the next step, or an empty string.
-func (p *planning) repairWait(g *Group, all []*Instance, dead *Instance) string {
+// isRecovering reports whether the delay still runs after the end of a stop condition. The workers of an outage return one by one, and
+// the last ones would otherwise count as dead while they boot.
+func (p *planning) isRecovering(m *Instance) bool {
+	return m.history.RepairStopped || p.Now.Sub(m.history.RepairResumed) < m.Group.RepairAfter
+}
+
+// trackRepair records whether the repair of a machine is stopped, and when it was resumed.
+func (p *planning) trackRepair(m *Instance) {
+	switch {
+	case !m.isDown():
+	case m.repairStop != "" || !m.IsUsable():
+		m.Next.RepairStopped = true
+	case m.history.RepairStopped:
+		m.Next.RepairResumed = p.Now.UTC().Truncate(time.Second)
+	default:
+		m.Next.RepairResumed = m.history.RepairResumed
+	}
+}
+
+// repairStop returns the reason why a worker is not replaced, and the next step, or an empty string.
+func (p *planning) repairStop(m *Instance, outage string) string {
+	switch {
+	case m.Machine.Orphaned:
+		return "its TalosMachine may not be deleted. Add Delete to its spec.managementPolicies"
+	case m.Machine.Held:
+		return "its TalosMachine is held or paused. Remove that annotation to allow the repair"
+	case p.Paused != "" || p.Cluster.Paused:
+		return "the cluster is paused. Resume the cluster to allow the repair"
+	case outage != "":
+		return outage + fmt.Sprintf(". To replace it anyway, add %s to spec.removals", m.Name)
+	}
+	return ""
+}
+
+// describeOutage returns the sign that the dead workers of a group have a common cause, or an empty string.
+func (p *planning) describeOutage(g *Group, all []*Instance) string {
 	var joining []string
 	unhealthy, limit := 0, *cmp.Or(g.MaxUnhealthy, new(max(g.Count/3, 1)))
 	for _, m := range all {
@@ -45,20 +89,27 @@ func (p *planning) repairWait(g *Group, all []*Instance, dead *Instance) string 
 			unhealthy++
 		}
 	}
-	replace := fmt.Sprintf(". To replace it anyway, add %s to spec.removals", dead.Name)
-	switch {
-	case dead.Machine.Orphaned:
-		return "its TalosMachine may not be deleted. Add Delete to its spec.managementPolicies"
-	case dead.Machine.Held:
-		return "its TalosMachine is held or paused. Remove that annotation to allow the repair"
-	case p.Paused != "" || p.Cluster.Paused:
-		return "the cluster is paused. Resume the cluster to allow the repair"
+	switch workers, down := p.countWorkers(); {
 	case unhealthy > limit:
-		return fmt.Sprintf("%d workers are unhealthy, and repair.maxUnhealthy is %d", unhealthy, limit) + replace
+		return fmt.Sprintf("%d workers are unhealthy, and repair.maxUnhealthy is %d", unhealthy, limit)
+	case down > max(limit, workers/3):
+		return fmt.Sprintf("%d of the %d workers in all pools are unhealthy", down, workers)
 	case slices.ContainsFunc(p.Machines, func(m Machine) bool { return m.Role == ControlPlane && m.isNodeDown() }):
-		return "the Node of a control plane machine is also NotReady" + replace
+		return "the Node of a control plane machine is also NotReady"
 	case len(joining) > 0:
-		return "these new machines are not ready yet: " + JoinTruncated(joining) + replace
+		return "these new machines are not ready yet: " + JoinTruncated(joining)
 	}
 	return ""
+}
+
+// countWorkers counts the workers of all pools that stay in the cluster, and those among them whose Node is NotReady.
+func (p *planning) countWorkers() (all, down int) {
+	for i := range p.Machines {
+		if m := &p.Machines[i]; m.Role == Worker && m.Approved && !p.isLeaving(m) && !slices.Contains(p.Removals, m.Name) {
+			if all++; m.isNodeDown() {
+				down++
+			}
+		}
+	}
+	return all, down
 }

@@ -24,7 +24,7 @@ func (p *planning) replaceOutdated() {
 
 // replacementWait returns the reason why no replacement may start in a group, or an empty string.
 func (p *planning) replacementWait(g *Group) string {
-	if i := slices.IndexFunc(p.out.Instances, func(m *Instance) bool { return m.Unwanted }); i >= 0 {
+	if i := slices.IndexFunc(p.out.Instances, p.delaysReplacement); i >= 0 {
 		return fmt.Sprintf("the next replacement starts when %s and its VM are deleted", p.out.Instances[i].Name)
 	}
 	if waiting := unreadyCurrent(p.wanted(g)); len(waiting) > 0 {
@@ -58,4 +58,13 @@ func (p *planning) hasPendingRemoval() bool {
 		}
 	}
 	return slices.ContainsFunc(p.Machines, func(m Machine) bool { return m.Deleting || p.isRequested[m.Name] })
+}
+
+// deletionTime is how long the deletion of a VM delays the next replacement.
+const deletionTime = 5 * time.Minute
+
+// delaysReplacement reports whether a machine or its VM is being removed. A VM that is stuck in its deletion only counts toward the limit
+// of its class.
+func (p *planning) delaysReplacement(m *Instance) bool {
+	return m.Unwanted && (m.Machine != nil || m.VM.Deleted.IsZero() || p.Now.Sub(m.VM.Deleted) < deletionTime)
 }

@@ -21,6 +21,10 @@ type Result struct {
 	// Problems are the reasons why VMs are not added or repaired. Replacing describes what the replacement of outdated VMs waits for.
 	Problems  []Problem
 	Replacing string
+	// LastNumbers holds the highest number that a machine from a class has had, by name prefix.
+	LastNumbers map[string]int
+	// Endangered names the orphaned machines whose VM would be destroyed if the topology were deleted.
+	Endangered []string
 }
 
 // Desired is a desired TalosMachine.
@@ -75,4 +79,5 @@ const (
 	ReasonRemoving          = "Removing"
 	ReasonRepairStopped     = "RepairStopped"
 	ReasonTemplateInvalid   = "TemplateInvalid"
+	ReasonVMFailed          = "VMFailed"
 )

@@ -3,6 +3,7 @@ package planner
 import (
 	"fmt"
 	"slices"
+	"time"
 )
 
 // markUnwanted marks a machine that is removed regardless of the size of its group.
@@ -13,7 +14,7 @@ func (p *planning) markUnwanted(m *Instance) {
 	case seen != nil && (seen.Deleting || (seen.Allowed && !seen.Referenced)):
 		p.remove(m)
 	case m.Unwanted, m.MayBeUntracked():
-	case m.Outdated && !m.HasJoined():
+	case m.Outdated && m.isUnused():
 		p.remove(m) // This also replaces the VMs of a broken template after it is corrected.
 	case seen == nil && (m.Group == nil || p.exceedsLimit(m)):
 		m.Unwanted = true
@@ -37,10 +38,10 @@ func (p *planning) remove(m *Instance) {
 // is a failed voter.
 func (p *planning) scaleDown(g *Group) {
 	all, n := p.wanted(g), p.desiredVMs(g)
-	if len(all) <= n {
+	if len(all) <= n || slices.ContainsFunc(all, p.isReturning) {
 		return
 	}
-	slices.SortFunc(all, compareRemoval)
+	sortForRemoval(all)
 	surplus, waiting := all[:len(all)-n], unreadyCurrent(all[len(all)-n:])
 	ready := len(slices.DeleteFunc(slices.Clone(all), func(m *Instance) bool { return !m.isReady() }))
 	for _, m := range surplus {
@@ -57,6 +58,16 @@ func (p *planning) scaleDown(g *Group) {
 			ready = remaining
 		}
 	}
+}
+
+// adoptionTime limits how long a scale-down waits for a TalosMachine that was created again.
+const adoptionTime = 5 * time.Minute
+
+// isReturning reports whether a former member is getting a new TalosMachine. It would rank as unhealthy until that has a status, so a
+// canceled removal would start again.
+func (p *planning) isReturning(m *Instance) bool {
+	return m.history.WasReady && !m.isReady() &&
+		(m.Machine == nil || (p.Now.Sub(m.Machine.Created) < adoptionTime && (!m.HasJoined() || !m.Machine.Ready.False())))
 }
 
 // isKnownToHaveFailed is like isFailedVoter, for a machine that no user has named. The provider may only have lost its connection to an

@@ -57,9 +57,17 @@ func (p *planning) addVM(g *Group) *Problem {
 		return &Problem{Reason: ReasonLimitReached, Message: fmt.Sprintf("TalosMachineClass %q allows only %d VMs in "+
 			"this namespace. Use fewer machines, or have an administrator raise its spec.maxMachines", g.Class, g.Limit)}
 	}
-	name := p.freeName(g)
+	if g.Refusal != "" {
+		return &Problem{Reason: ReasonVMFailed, Message: "the API server has refused a VM: " + g.Refusal +
+			". Resumes automatically when the cause is fixed"}
+	}
+	m := &Instance{Name: p.nextName(g), Group: g, New: true, history: History{Phase: Pending}}
+	if !p.place(m) {
+		return &Problem{Reason: ReasonLimitReached, Message: fmt.Sprintf("TalosMachineClass %q has no free address. Use fewer machines, or "+
+			"have an administrator extend its spec.addresses", g.Class)}
+	}
 	if g.Measure != nil {
-		size, err := g.Measure(name)
+		size, err := g.Measure(m.Name, m.Placement)
 		if err != nil {
 			return &Problem{Reason: ReasonTemplateInvalid, Message: err.Error()}
 		}
@@ -70,17 +78,7 @@ func (p *planning) addVM(g *Group) *Problem {
 		p.addedSize += size
 	}
 	p.added[g.Class]++
-	p.addInstance(&Instance{Name: name, Group: g, New: true, history: History{Phase: Pending}})
+	p.assigned[m.AssignedAddress] = m.Name
+	p.addInstance(m)
 	return nil
-}
-
-// freeName returns the name with the lowest free number, so that a repeated reconcile creates the same VM.
-func (p *planning) freeName(g *Group) string {
-	for {
-		p.lastNumber[g.Pool]++
-		name := g.MachineName(p.lastNumber[g.Pool])
-		if !p.Taken[p.ObjectName(name)] && p.machines[name] == nil && p.instances[name] == nil && !p.listed.has[name] && !p.isRequested[name] {
-			return name
-		}
-	}
 }

@@ -33,6 +33,10 @@ type world struct {
 	// cluster is the status that the provider has last written, which may be outdated.
 	cluster Cluster
 	last    Result
+	// removed holds the UIDs of the TalosMachines whose removal was completed.
+	removed []string
+	// numbers is the value in the status of the topology.
+	numbers map[string]int
 }
 
 // A box is a VM with the state of its guest.
@@ -50,6 +54,8 @@ func newWorld(t *testing.T, seed uint64, seen map[string]int) *world {
 		boxes: map[string]*box{}, machines: map[string]*Machine{}, usages: map[string]bool{}, cluster: Cluster{Exists: true},
 	}
 }
+
+var domains = []string{"a", "b", "c"}
 
 func sortedKeys[T any](m map[string]T) []string { return slices.Sorted(maps.Keys(m)) }
 
@@ -119,10 +125,11 @@ func (w *world) round(mayFail bool) {
 func (w *world) observe() Observed {
 	o := Observed{
 		Spec: Spec{Name: "prod", ControlPlanes: w.counts[""], Removals: slices.Clone(w.removals), Groups: []Group{
-			{Role: ControlPlane, Count: w.counts[""], IsUsable: true, Limit: 99},
-			{Role: Worker, Pool: "w", Count: w.counts["w"], IsUsable: true, Limit: 99, RepairAfter: time.Minute},
+			{Role: ControlPlane, Count: w.counts[""], IsUsable: true, Limit: 99, Domains: domains},
+			{Role: Worker, Pool: "w", Count: w.counts["w"], IsUsable: true, Limit: 99, Domains: domains, RepairAfter: time.Minute},
 		}},
 		Now: w.now, Cluster: w.cluster, Usages: maps.Clone(w.usages), IsComplete: true, CanComposeCluster: true,
+		LastNumbers: maps.Clone(w.numbers),
 	}
 	for _, name := range sortedKeys(w.machines) {
 		o.Machines = append(o.Machines, *w.machines[name])
@@ -137,7 +144,7 @@ func (w *world) observe() Observed {
 
 // writes returns what Crossplane does for a result. It deletes every object that is not desired.
 func (w *world) writes(r Result) []func() {
-	var all []func()
+	all := []func(){func() { w.numbers = r.LastNumbers }}
 	for _, d := range r.Machines {
 		all = append(all, func() { w.applyMachine(d) })
 	}
@@ -154,7 +161,9 @@ func (w *world) writes(r Result) []func() {
 
 func (w *world) applyMachine(d Desired) {
 	if w.machines[d.Name] == nil {
-		w.machines[d.Name] = &Machine{Created: w.now, Referenced: true, HasVM: true, Disposable: true, RemovesMember: true}
+		w.machines[d.Name] = &Machine{
+			UID: fmt.Sprint(d.Name, w.now.Unix()), Created: w.now, Referenced: true, HasVM: true, Disposable: true, RemovesMember: true,
+		}
 	}
 	m := w.machines[d.Name]
 	if b := w.boxes[d.Name]; d.Approved && !m.Approved && (b == nil || !b.InUse || d.Address != b.Report.Address) {
@@ -179,7 +188,7 @@ func (w *world) writeVM(m *Instance) {
 	case m.New:
 		w.boxes[m.Name] = &box{template: w.template, VM: VM{
 			Name: m.Name, Role: m.Group.Role, Pool: m.Group.Pool, History: m.Next, Created: w.now, Referenced: true, Controlled: true,
-			Report: Report{Waiting: "it is booting"},
+			Placement: m.Placement, Report: Report{Waiting: "it is booting"},
 		}}
 	case m.KeepVM:
 		b.History = m.Next
@@ -255,7 +264,9 @@ func (w *world) runProvider(mayFail bool) {
 			if delete(w.machines, name); b.isDead {
 				w.seen[map[Role]string{ControlPlane: "dead voter removed", Worker: "dead worker removed"}[b.Role]]++
 			}
-			b.isMember = false
+			if b.isMember = b.isMember && !m.Approved; m.Approved {
+				w.removed = append(w.removed, m.UID)
+			}
 		case !m.Approved || b.isMember || b.isDead || (b.Role == Worker && voters == 0) || w.fails(mayFail, "join failed"):
 		case b.Role == ControlPlane && voters > 0 && !fakeetcd.AcceptsMember(voters, healthy):
 			w.seen["join refused"]++
@@ -267,7 +278,7 @@ func (w *world) runProvider(mayFail bool) {
 }
 
 func (w *world) writeStatus() {
-	c := Cluster{Exists: true, Ready: yes, Transitioning: no}
+	c := Cluster{Exists: true, Ready: yes, Transitioning: no, Removed: slices.Clone(w.removed)}
 	for _, name := range sortedKeys(w.boxes) {
 		m, b := w.machines[name], w.boxes[name]
 		if m != nil {

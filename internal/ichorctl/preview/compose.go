@@ -16,6 +16,7 @@ import (
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/planner"
+	"github.com/maesh/provider-ichor/internal/machineclass"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
@@ -85,13 +86,13 @@ func (d *ClusterObjects) addFindings(s planner.Spec, out outcome, before Cluster
 // or a repair. Names stand for addresses, because samples share one. Admission refuses real duplicates.
 func (d *ClusterObjects) observe(s planner.Spec, classes map[string]*groupClass, before ClusterObjects) planner.Observed {
 	o := planner.Observed{
-		Spec: s, Now: future, IsComplete: true, CanComposeCluster: true, Taken: map[string]bool{}, Usages: map[string]bool{},
-		Cluster: planner.Cluster{Exists: true, Ready: isTrue},
+		Spec: s, Now: future, IsComplete: true, CanComposeCluster: true, Usages: map[string]bool{},
+		Cluster: planner.Cluster{Exists: true, Ready: isTrue}, LastNumbers: before.lastNumbers(),
 	}
 	for i, g := range o.Groups {
 		class, isAvailable := d.Classes[g.Class]
-		if g.RepairAfter, g.IsUsable, g.Limit = 0, !isAvailable || classes[g.Pool].use != nil, roster.MaxVMs; class != nil {
-			g.Limit = class.Spec.MaxMachines
+		if g.RepairAfter, g.IsUsable, g.Limit = 0, !isAvailable, roster.MaxVMs; classes[g.Pool].use != nil {
+			g = roster.WithClass(g, class)
 		}
 		o.Groups[i] = g
 	}
@@ -103,6 +104,7 @@ func (d *ClusterObjects) observe(s planner.Spec, classes map[string]*groupClass,
 	o.Machines = before.observeMachines(s, d.vms)
 	for _, name := range slices.Sorted(maps.Keys(d.vms)) {
 		v := d.vms[name]
+		v.TalosVersion = cmp.Or(v.TalosVersion, s.Talos)
 		if c := classes[v.Pool]; c != nil && v.State != topology.ReasonDeleting {
 			v.effect, v.cause = c.evaluateRevision(v)
 		}
@@ -110,6 +112,7 @@ func (d *ClusterObjects) observe(s planner.Spec, classes map[string]*groupClass,
 		if m := before.Machines[name]; m != nil {
 			p := m.Spec.ForProvider
 			observed.Report = planner.Report{Address: p.Address, UUID: p.UUID, HardwareAddress: p.HardwareAddress}
+			observed.Created = m.GetCreationTimestamp().Time
 			observed.Deleting = observed.Deleting || meta.WasDeleted(m)
 		}
 		if v.effect == ReplacesVM {
@@ -130,7 +133,7 @@ func (d *ClusterObjects) observeMachines(s planner.Spec, vms map[string]vm) []pl
 			continue
 		}
 		m := roster.Observe(machine, object)
-		if m.At, m.Referenced = machine, true; d.isFromFiles {
+		if m.At, m.Referenced, m.AwaitsReplacement = machine, true, true; d.isFromFiles {
 			m.Ready, m.Joined, m.HasJoined = isTrue, true, true
 		}
 		m.Deleting = m.Deleting || vms[name].State == topology.ReasonDeleting
@@ -147,7 +150,7 @@ func (d *ClusterObjects) addMachine(t *topology.TalosTopology, r roster.Roster, 
 		Namespace: t.GetNamespace(), Name: strings.Replace(name, placeholderMark, "-", 1),
 		Labels: map[string]string{topology.LabelTopology: t.GetName(), topology.LabelPool: e.Pool},
 	}}
-	install, destroysDisk := v1alpha1.MachineInstall{Disk: "/dev/sda"}, false
+	settings, keepsSettings := machineclass.Settings{Install: v1alpha1.MachineInstall{Disk: "/dev/sda"}}, false
 	switch isUnavailable := func(p planner.Pool) bool { return p.Name == e.Pool && p.IsUnavailable }; {
 	case e.Source == planner.Kept && slices.ContainsFunc(r.Spec.Pools, isUnavailable) && !d.wiped[name]:
 		d.Machines[name] = was
@@ -158,16 +161,18 @@ func (d *ClusterObjects) addMachine(t *topology.TalosTopology, r roster.Roster, 
 	case was == nil && v.effect != CreatesVM:
 		return
 	case c.use != nil && v.cause == "":
-		install, destroysDisk = c.use.Class.Spec.Install, c.use.Class.Spec.VM.DestroysDisk
-	case was != nil: // An outdated VM, or a VM whose class cannot be used, keeps its disk.
-		install, destroysDisk = was.Spec.ForProvider.Install, was.Spec.ForProvider.Reset.Disposable
+		settings, _ = c.use.Settings(c.group.Machine(e.Name, v.placement())) // The class was rendered when it was resolved.
+	default: // An outdated VM, or a VM whose class cannot be used, keeps its settings.
+		keepsSettings = was != nil
 	}
 	if e.Source == planner.FromClass {
 		m.SetAnnotations(map[string]string{topology.AnnotationVM: cmp.Or(v.Resource, name)})
 		e.Approved = was == nil // The manifests do not cause an approval that is already due.
 	}
 	e.Approved = e.Approved || (was != nil && was.Spec.ForProvider.Approved)
-	m.Spec.ForProvider, d.Machines[name] = r.Parameters(e, install, destroysDisk), m
+	if m.Spec.ForProvider, d.Machines[name] = r.Parameters(e, settings, v.FailureDomain), m; keepsSettings {
+		m.Spec.ForProvider = r.ParametersWithoutClass(e, was.Spec.ForProvider, c.previousSettings())
+	}
 }
 
 // rosterWithSamples gives each pool an inventory with the machines that it has taken, followed by enough placeholders for its replicas.

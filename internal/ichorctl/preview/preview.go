@@ -198,7 +198,9 @@ func changesOf(name string, before, after ClusterObjects) (ofVM, ofMachine Chang
 	case hasVM(was) && after.Cluster == nil && after.wiped[name]:
 		ofVM.Effect = DeletesVM
 	default:
-		ofMachine, err = changeOf(name, before, after)
+		if ofMachine, err = changeOf(name, before, after); after.vms[name].isSuperseded && ofMachine.Effect != Refused {
+			ofMachine = Change{}
+		}
 	}
 	return ofVM, ofMachine, err
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -40,10 +41,13 @@ func settle(o planner.Observed) outcome {
 		out.Result = planner.Plan(o)
 		out.Requested = slices.DeleteFunc(out.Requested, func(name string) bool { return slices.Contains(out.Unreplaceable, name) })
 		machines := out.applyMachines(o)
-		vms, usages := out.applyVMs(o)
-		if out.SpecErr != nil || (slices.Equal(machines, o.Machines) && slices.Equal(vms, o.VMs) && maps.Equal(usages, o.Usages)) {
+		vms, usages := out.applyVMs(o.Now)
+		reservations := out.applyReservations()
+		if out.SpecErr != nil || (slices.Equal(machines, o.Machines) && slices.Equal(vms, o.VMs) && maps.Equal(usages, o.Usages) &&
+			maps.Equal(reservations, o.Reservations)) {
 			return out
 		}
+		o.Reservations, o.LastNumbers = reservations, out.LastNumbers
 		o.Machines, o.VMs, o.Usages, o.ClassVMs = machines, vms, usages, classVMs(o.Spec, vms)
 	}
 	out.SpecErr = errors.New("its machines reach no stable state")
@@ -72,22 +76,21 @@ func (out *outcome) applyMachines(o planner.Observed) []planner.Machine {
 	return all
 }
 
-// applyVMs is like applyMachines for the VMs and their Usages. It adds the names of deleted VMs to o.Taken, so that a name stands for
-// one VM.
-func (out *outcome) applyVMs(o planner.Observed) (all []planner.VM, usages map[string]bool) {
+// applyVMs is like applyMachines for the VMs and their Usages.
+func (out *outcome) applyVMs(now time.Time) (all []planner.VM, usages map[string]bool) {
 	all, usages = make([]planner.VM, 0, len(out.Instances)), map[string]bool{}
 	for _, m := range out.Instances {
-		o.Taken[o.ObjectName(m.Name)] = true
 		if !m.KeepVM {
 			if m.HasLiveVM() {
 				out.deleted = append(out.deleted, *m.VM)
 			}
 			continue
 		}
-		vm := *cmp.Or(m.VM, &planner.VM{Name: m.Name, Report: sampleReport, At: m.Name, Referenced: true, Controlled: true})
-		vm.History, vm.InUse, vm.IsMachineGone = m.Next, m.KeepUsage, m.Machine == nil
+		vm := *cmp.Or(m.VM, &planner.VM{Name: m.Name, Report: sampleReport, At: m.Name, Created: now, Referenced: true, Controlled: true})
+		vm.History, vm.Placement, vm.Outdated = m.Next, m.Placement, m.Outdated
+		vm.InUse, vm.IsMachineGone = m.KeepUsage, m.Machine == nil
 		if _, isRemoved := out.wiped[m.Name]; isRemoved { // These phases need no reconciles of their own.
-			vm.Phase, vm.InUse, vm.IsMachineGone = planner.Retiring, false, true
+			vm.History, vm.InUse, vm.IsMachineGone = planner.History{Phase: planner.Retiring, SupersededBy: m.Next.SupersededBy}, false, true
 		} else if m.New {
 			vm.Class, vm.Pool, vm.Role, vm.Phase, vm.InUse = m.Group.Class, m.Group.Pool, m.Group.Role, planner.Attached, true
 			out.created = append(out.created, vm)
@@ -97,6 +100,17 @@ func (out *outcome) applyVMs(o planner.Observed) (all []planner.VM, usages map[s
 		}
 	}
 	return all, usages
+}
+
+// applyReservations returns the reserved addresses. Those of other topologies are not known.
+func (out *outcome) applyReservations() map[string]planner.Reservation {
+	all := map[string]planner.Reservation{}
+	for _, m := range out.Instances {
+		if m.IsReserving {
+			all[m.Name] = planner.Reservation{Placement: m.Placement, IsListed: true}
+		}
+	}
+	return all
 }
 
 // classVMs returns the VMs of each class. The VMs of other topologies are not known.

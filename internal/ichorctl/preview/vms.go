@@ -22,12 +22,26 @@ type vm struct {
 	// effect is empty if the VM stays. cause describes why it is replaced.
 	effect Effect
 	cause  string
+	// isSuperseded is true if the replacement takes the place of a Talos upgrade.
+	isSuperseded bool
 	// isSample is true if the address and identity of its machine are samples.
 	isSample bool
 }
 
 // earlierTemplate is the cause of a replacement that was already pending before the change.
 const earlierTemplate = "# The VM was created from an earlier template"
+
+// otherPlacement is the cause of a replacement with an unchanged template.
+const otherPlacement = "# The class no longer has the failure domain, the address or the Talos version of the VM"
+
+func (v vm) placement() planner.Placement {
+	return planner.Placement{FailureDomain: v.FailureDomain, AssignedAddress: v.AssignedAddress, TalosVersion: v.TalosVersion}
+}
+
+// lastNumbers returns the highest numbers that the VMs of the stored topology have had.
+func (d *ClusterObjects) lastNumbers() map[string]int {
+	return cmp.Or(d.Stored, &topology.TalosTopology{}).Status.LastNumbers
+}
 
 func hasVM(m *v1alpha1.TalosMachine) bool {
 	return m != nil && m.GetAnnotations()[topology.AnnotationVM] != ""
@@ -69,34 +83,49 @@ type groupClass struct {
 }
 
 // render returns the VM of a machine and its revision. The revision is empty if the VM cannot be rendered.
-func (c *groupClass) render(use *machineclass.Use, machine string) (object map[string]any, revision string) {
+func (c *groupClass) render(use *machineclass.Use, v vm) (object map[string]any, revision string) {
 	if use == nil {
 		return nil, ""
 	}
-	object, err := c.group.RenderVM(use, machine)
+	object, err := use.RenderVM(c.group.Machine(v.Machine, v.placement()))
 	if err != nil {
 		return nil, ""
 	}
 	return object, machineclass.Revision(use.Class.GetName(), object)
 }
 
-// previousSource returns the class and parameters that the group had before, if they are known.
-func (c *groupClass) previousSource() (topology.ClassSource, bool) {
+// previousGroup returns the group before the change, if it is known.
+func (c *groupClass) previousGroup() (roster.Group, bool) {
 	if t := c.before.sourceTopology(); t != nil {
 		for _, g := range roster.ClassGroups(t.Spec) {
 			if g.Pool == c.group.Pool {
-				return g.From, true
+				return g, true
 			}
 		}
 	}
-	return topology.ClassSource{}, false
+	return roster.Group{}, false
+}
+
+// previousSource returns the class and parameters that the group had before, if they are known.
+func (c *groupClass) previousSource() (topology.ClassSource, bool) {
+	g, isKnown := c.previousGroup()
+	return g.From, isKnown
+}
+
+// previousSettings returns the settings that the group had before. It assumes no change if they are not known.
+func (c *groupClass) previousSettings() *topology.Settings {
+	g, isKnown := c.previousGroup()
+	if !isKnown {
+		return &c.group.Settings
+	}
+	return &g.Settings
 }
 
 // evaluateRevision returns whether an existing VM would be replaced, and why.
 func (c *groupClass) evaluateRevision(v vm) (effect Effect, cause string) {
 	from := c.group.From
 	was, isKnown := c.previousSource()
-	object, revision := c.render(c.use, v.Machine)
+	object, revision := c.render(c.use, v)
 	_, isAvailable := c.Classes[from.Class]
 	switch {
 	case isAvailable && revision == "":
@@ -121,7 +150,7 @@ func (c *groupClass) evaluateRevision(v vm) (effect Effect, cause string) {
 // describeTemplateChange lists the changed fields of a VM. It omits their values, because a template may contain secrets.
 func (c *groupClass) describeTemplateChange(v vm, was topology.ClassSource, object map[string]any) string {
 	use, _ := machineclass.Resolve(c.before.Classes[was.Class], was, c.owner.GetNamespace(), c.owner.GetName())
-	previous, revision := c.render(use, v.Machine)
+	previous, revision := c.render(use, v)
 	if revision != v.Revision {
 		return earlierTemplate
 	}
@@ -147,6 +176,7 @@ func (v vm) observe(c *groupClass, hasMachine bool) planner.VM {
 	o := planner.VM{
 		Name: v.Machine, Class: v.Class, Pool: v.Pool, Role: planner.Worker, History: planner.History{Phase: planner.Pending}, At: v.Machine,
 		Report: sampleReport, Outdated: v.effect == ReplacesVM, Referenced: true, Controlled: true, Deleting: v.State == topology.ReasonDeleting,
+		Placement: v.placement(),
 	}
 	if v.Pool == "" {
 		o.Role = planner.ControlPlane
@@ -173,7 +203,11 @@ func (d *ClusterObjects) markVMs(t *topology.TalosTopology, pool string, c *grou
 		v := d.vms[name]
 		switch {
 		case deleted.Outdated && len(created) > 0 && !slices.Contains(t.Spec.Removals, deleted.Name):
-			created, v.effect = created[:len(created)-1], ReplacesVM
+			created, v.effect, v.isSuperseded = created[:len(created)-1], ReplacesVM, deleted.SupersededBy != ""
+			if v.isSuperseded {
+				v.cause = strings.TrimSpace(fmt.Sprintf("%s\n~ Talos: %s -> %s", v.cause, v.TalosVersion, deleted.SupersededBy))
+			}
+			v.cause = cmp.Or(v.cause, otherPlacement)
 		case out.wiped[deleted.Name]:
 			v.effect, v.cause = DeletesVM, ""
 		default:
@@ -183,7 +217,8 @@ func (d *ClusterObjects) markVMs(t *topology.TalosTopology, pool string, c *grou
 	}
 	for _, added := range created {
 		v := vm{VMStatus: topology.VMStatus{Machine: added.Name, Pool: pool, Class: added.Class}, effect: CreatesVM, isSample: true}
-		_, v.Revision = c.render(c.use, added.Name)
+		v.FailureDomain, v.AssignedAddress, v.TalosVersion = added.FailureDomain, added.AssignedAddress, added.TalosVersion
+		_, v.Revision = c.render(c.use, v)
 		d.vms[t.GetName()+"-"+added.Name] = v
 	}
 }

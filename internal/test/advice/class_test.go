@@ -201,6 +201,29 @@ var classStories = []story{
 		},
 	},
 	{
+		name: "NoFreeAddress",
+		begin: withClass(func(w *world, _ string) {
+			w.editClass(func(s *classSpec) { s.Addresses = []string{"198.51.100.1-198.51.100.1"} })
+			w.classPool().Replicas = ptr.To(2)
+		}),
+		told: vmsMessage, ends: hasRunningVMs,
+		ways: []follow{
+			{words: "Use fewer machines", do: editingPool(func(p *topologyv1.Pool) { p.Replicas = ptr.To(1) })},
+			{words: "extend its spec.addresses", do: editingClass(func(s *classSpec) { s.Addresses[0] = "198.51.100.1-198.51.100.2" })},
+		},
+	},
+	{
+		name: "SchematicWithRequiredExtensions",
+		begin: withClass(func(w *world, _ string) {
+			w.editClass(func(s *classSpec) { s.Extensions = []string{"qemu-guest-agent"} })
+			w.classPool().Installer = &v1alpha1.Installer{Schematic: strings.Repeat("a", 64)}
+		}),
+		told: vmsMessage, ends: func(w *world) bool { return w.machine(cluster+"-"+firstVM) != nil },
+		ways: []follow{{words: "Set installer.extensions", do: editingPool(func(p *topologyv1.Pool) {
+			p.Installer = &v1alpha1.Installer{Extensions: &[]string{"iscsi-tools"}}
+		})}},
+	},
+	{
 		name: "TooManyLargeVMs",
 		begin: withClass(func(w *world, _ string) {
 			w.editClass(func(s *classSpec) { s.VM.Template = vmTemplate(strings.Repeat("x", 512<<10)) })

@@ -136,6 +136,9 @@ type world struct {
 	stallsVMs bool
 	// foreignVM is the name of a VM that exists outside the topology, or is empty.
 	foreignVM string
+	// syncError is the message of the Synced condition of the topology. New VMs exceed a quota while exceedsQuota is true.
+	syncError    string
+	exceedsQuota bool
 	// kinds holds the installed kinds that a class can create.
 	kinds    *apimeta.DefaultRESTMapper
 	composed []string

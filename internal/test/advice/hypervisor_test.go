@@ -7,6 +7,7 @@ import (
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	fnv1 "github.com/crossplane/function-sdk-go/proto/v1"
+	"google.golang.org/protobuf/types/known/structpb"
 	admissionv1 "k8s.io/api/admission/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -50,12 +51,25 @@ func (w *world) observeClasses(req *fnv1.RunFunctionRequest) {
 		}
 		required["machine-"+strings.TrimPrefix(name, "vm-")] = found
 	}
+	required["reservations"] = &fnv1.Resources{}
+	for name, s := range w.usages {
+		if strings.HasPrefix(name, "reservation-") {
+			required["reservations"].Items = append(required["reservations"].Items, &fnv1.Resource{Resource: s})
+		}
+	}
+	if w.syncError != "" {
+		status, err := structpb.NewValue(map[string]any{
+			"conditions": []any{map[string]any{"type": "Synced", "status": "False", "message": w.syncError}},
+		})
+		w.must(err)
+		req.Observed.Composite.Resource.Fields["status"], w.syncError = status, ""
+	}
 	classes := &v1alpha1.TalosMachineClassList{}
 	w.must(w.List(w.t.Context(), classes))
 	for i := range classes.Items {
 		c := &classes.Items[i]
 		required["class-"+c.GetName()] = &fnv1.Resources{Items: []*fnv1.Resource{w.resource(c)}}
-		required["vms-"+c.GetName()], required["own-vms-"+c.GetName()] = all, all
+		required["vms-"+c.GetName()], required["own-vms-"+c.GetName()], required["assigned-"+c.GetName()] = all, all, all
 	}
 }
 
@@ -64,6 +78,11 @@ func (w *world) applyVM(name string, u *unstructured.Unstructured) {
 	u.SetOwnerReferences([]metav1.OwnerReference{{Kind: topologyv1.KindTopology, UID: w.topology.GetUID(), Controller: ptr.To(true)}})
 	if u.GetName() == w.foreignVM {
 		w.submit("/class-resource-adopted", admissionv1.Update, u, nil)
+		w.syncError = "Unsynced resources: " + name
+		return
+	}
+	if w.exceedsQuota && w.vms[name] == nil {
+		w.syncError = fmt.Sprintf("cannot apply composed resource %q: exceeded quota", name)
 		return
 	}
 	if v := w.vms[name]; v != nil {

@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -22,6 +23,11 @@ func (w *world) powerOff(name string) {
 
 func repairFirstVM(w *world, _ string) { w.vm(firstVM).report() }
 
+func abandonFirstVM(w *world, _ string) {
+	w.removals(firstVM)
+	w.topology.SetAnnotations(map[string]string{topologyv1.AnnotationDeleteVMs: firstVM})
+}
+
 func restorePool(w *world, _ string) {
 	w.topology.Spec.Pools = append(w.topology.Spec.Pools, newClassPool("more", 1))
 }
@@ -39,10 +45,8 @@ func withDeadVM(before func(*world)) func(*world) {
 	})
 }
 
-// isRepaired reports whether only running VMs remain. The replacement may have the name of the dead VM.
-func isRepaired(w *world) bool {
-	return hasRunningVMs(w) && (w.vm(firstVM) == nil || w.vm(firstVM).box.Down == "")
-}
+// isRepaired reports whether only running VMs remain.
+func isRepaired(w *world) bool { return hasRunningVMs(w) && w.vm(firstVM) == nil }
 
 // vmStories follow the advice of a topology about one of its VMs.
 var vmStories = []story{
@@ -203,8 +207,46 @@ var vmStories = []story{
 		told: vmsMessage,
 		ways: []follow{
 			{words: "Restore its pool and its class", ends: hasRunningVMs, do: restorePool},
-			{words: replaceFirstVM.words, do: replaceFirstVM.do, ends: isVMDeleted(firstVM)},
+			{words: replaceFirstVM.words + " and annotate the topology", do: abandonFirstVM, ends: isVMDeleted(firstVM)},
 		},
+	},
+	{
+		name: "RemovalUnconfirmed",
+		begin: withVM(func(w *world, _ string) {
+			w.removals(firstVM)
+			w.lost(w.machine(cluster + "-" + firstVM))
+		}),
+		told: vmsMessage,
+		ways: []follow{
+			{words: "remove " + firstVM + " from spec.removals", do: func(w *world, _ string) { w.removals() }, ends: func(w *world) bool {
+				return hasRunningVMs(w) && len(w.vms) == 1 && w.vm(firstVM) != nil
+			}},
+			{words: "annotate the topology", do: abandonFirstVM, ends: isVMDeleted(firstVM)},
+		},
+	},
+	{
+		name: "TeardownWithOrphan",
+		begin: withVM(func(w *world, _ string) {
+			w.editMachine(cluster+"-"+firstVM, func(m *v1alpha1.TalosMachine) { leaveAlone(m) })
+			w.topology.SetAnnotations(map[string]string{v1alpha1.AnnotationAllowDelete: "true"})
+		}),
+		told: saysOf(topologyv1.TypeDeletionProtected), ends: func(w *world) bool { return w.usages["deletion-guard"] == nil },
+		ways: []follow{{words: "add Delete to spec.managementPolicies", do: allowDeletePolicy}},
+	},
+	{
+		name: "QuotaExceeded", begin: withClass(func(w *world, _ string) { w.exceedsQuota = true }), ends: hasRunningVMs,
+		told: func(w *world) string { // The condition alternates with the attempts.
+			for !strings.Contains(vmsMessage(w), "quota") && w.exceedsQuota {
+				w.compose()
+			}
+			return vmsMessage(w)
+		},
+		ways: []follow{{words: "Resumes automatically when the cause is fixed", do: func(w *world, _ string) { w.exceedsQuota = false }}},
+	},
+	{
+		name: "VMRefused", begin: withClass(func(w *world, _ string) { w.foreignVM = cluster + "-" + firstVM }), told: vmsMessage,
+		ends: hasRunningVMs,
+		ways: []follow{{words: "Resumes automatically when the cause is fixed", do: func(w *world, _ string) { w.foreignVM = "" }}, replaceFirstVM},
 	},
 	{
 		name: "VMStillInEtcd",
@@ -214,6 +256,7 @@ var vmStories = []story{
 			w.removals("cp-3")
 			w.await("cp-3 is deleted", func(w *world) bool { return w.machine(cluster+"-cp-3").GetDeletionTimestamp() != nil })
 			w.lost(w.machine(cluster + "-cp-3"))
+			w.topology.SetAnnotations(map[string]string{topologyv1.AnnotationDeleteVMs: "cp-3"})
 		}),
 		told: vmsMessage, ends: isVMDeleted("cp-3"),
 		ways: []follow{{words: "remove it with talosctl etcd remove-member", do: func(w *world, _ string) {

@@ -3,11 +3,13 @@ package roster
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"k8s.io/utils/ptr"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/machineclass"
 )
@@ -19,6 +21,10 @@ type Group struct {
 	Settings topology.Settings
 	From     topology.ClassSource
 	Repair   *topology.Repair
+
+	// installer is the one that the machines of the group inherit. talos is the version in the spec, which may be empty.
+	installer *v1alpha1.Installer
+	talos     string
 }
 
 // ClassGroups returns the groups that use a class: the control plane first, then the pools in spec order.
@@ -28,6 +34,7 @@ func ClassGroups(s topology.TalosTopologySpec) []Group {
 		if g.Group = (planner.Group{Pool: pool, Class: g.From.Class, Role: role, Count: count}); g.Repair != nil {
 			g.RepairAfter, g.MaxUnhealthy = g.Repair.After.Duration, g.Repair.MaxUnhealthy
 		}
+		g.installer, g.talos = cmp.Or(g.Settings.Installer, s.Installer), s.Versions.Normalized().Talos
 		out = append(out, g)
 	}
 	if c := s.ControlPlanes; c.From != nil {
@@ -42,7 +49,7 @@ func ClassGroups(s topology.TalosTopologySpec) []Group {
 	return out
 }
 
-// highestNumber has as many digits as the number of any machine from a class.
+// highestNumber has as many digits as the names of the machines from a class must have room for.
 const highestNumber = 999
 
 // CheckGroups returns the problems of the names and the repair settings of the groups of a topology.
@@ -72,28 +79,77 @@ func (g Group) Resolve(class *v1alpha1.TalosMachineClass, namespace, topologyNam
 	if problem != nil {
 		return nil, problem
 	}
-	if _, err := g.RenderVM(use, g.MachineName(1)); err != nil {
-		return nil, machineclass.Invalid(err)
+	if len(class.Spec.Extensions) > 0 && g.installer != nil && g.installer.Image+g.installer.Schematic != "" {
+		return nil, &machineclass.Problem{Reason: topology.ReasonTemplateInvalid, Message: fmt.Sprintf("TalosMachineClass %q requires "+
+			"extensions, which cannot be added to an image or a schematic. Set installer.extensions instead", g.Class)}
+	}
+	sample := g.Machine(g.MachineName(1), g.SamplePlacement(class))
+	_, rangeErr := machineclass.Addresses(class)
+	_, templateErr := use.RenderVM(sample)
+	if _, err := use.Settings(sample); cmp.Or(rangeErr, templateErr, err) != nil {
+		return nil, machineclass.Invalid(cmp.Or(rangeErr, templateErr, err))
 	}
 	return use, nil
 }
 
-// RenderVM returns the VM of a machine of the group.
-func (g Group) RenderVM(use *machineclass.Use, machine string) (map[string]any, error) {
-	return use.RenderVM(machineclass.Machine{Name: machine, Role: v1alpha1.MachineRole(g.Role), Pool: g.Pool})
+// SamplePlacement returns values that a VM of a class can get.
+func (g Group) SamplePlacement(class *v1alpha1.TalosMachineClass) (at planner.Placement) {
+	at.TalosVersion, _ = compat.Newest()
+	if class.Spec.Versions != nil {
+		at.TalosVersion = class.Spec.Versions.Normalized().Talos
+	}
+	if at.TalosVersion = cmp.Or(g.talos, at.TalosVersion); len(class.Spec.FailureDomains) > 0 {
+		at.FailureDomain = class.Spec.FailureDomains[0]
+	}
+	if len(class.Spec.Addresses) > 0 {
+		at.AssignedAddress, _, _ = strings.Cut(class.Spec.Addresses[0], "-")
+	}
+	return at
 }
 
-// FromClass returns the machine for a VM. install and destroysDisk come from its class, and the settings of the group take precedence.
-func FromClass(g Group, m topology.Machine, install v1alpha1.MachineInstall, destroysDisk bool) Machine {
-	settings := g.Settings
-	settings.Install = cmp.Or(settings.Install, &install)
+// WithClass returns the input of the planner for a group whose class is resolved.
+func WithClass(g planner.Group, class *v1alpha1.TalosMachineClass) planner.Group {
+	s := class.Spec
+	g.IsUsable, g.Limit, g.Domains = true, s.MaxMachines, s.FailureDomains
+	g.HasImage, g.ReplacesOnUpgrade = machineclass.HasImage(class), s.VM.TalosUpgrade == v1alpha1.TalosUpgradeReplace
+	g.Addresses, _ = machineclass.Addresses(class) // Resolve has checked the ranges.
+	return g
+}
 
-	if destroysDisk {
+// Machine returns the variables of a machine of the group.
+func (g Group) Machine(name string, at planner.Placement) machineclass.Machine {
+	return machineclass.Machine{
+		Name: name, Role: v1alpha1.MachineRole(g.Role), Pool: g.Pool,
+		FailureDomain: at.FailureDomain, Address: at.AssignedAddress, TalosVersion: at.TalosVersion,
+	}
+}
+
+// FromClass returns the machine for a VM. The group can override the install disk of the class, but not its patches and extensions.
+func FromClass(g Group, m topology.Machine, class machineclass.Settings) Machine {
+	settings := g.Settings
+	settings.Install, m.ConfigPatches = cmp.Or(settings.Install, &class.Install), class.ConfigPatches
+	if len(class.Extensions) > 0 {
+		m.Installer = &v1alpha1.Installer{Extensions: &class.Extensions}
+	}
+	if class.DestroysDisk {
 		settings.Unreachable = cmp.Or(settings.Unreachable, &v1alpha1.MachineUnreachable{Policy: v1alpha1.UnreachableRemoveMember})
 	}
 
 	p := parameters(settings, m, v1alpha1.MachineRole(g.Role))
-	p.Reset.Disposable = p.Reset.Disposable || destroysDisk
+	p.Reset.Disposable = p.Reset.Disposable || class.DestroysDisk
 
-	return Machine{Name: m.Name, Role: p.Role, Pool: g.Pool, Parameters: p}
+	return Machine{Name: m.Name, Role: p.Role, Pool: g.Pool, Class: g.Class, Parameters: p}
+}
+
+// Network returns the networks of a topology. If its control plane uses a class, they default to those of the existing cluster, or else
+// to those of the class. class and existing may be nil.
+func Network(s topology.TalosTopologySpec, class *v1alpha1.TalosMachineClass, existing *v1alpha1.TalosCluster) *v1alpha1.ClusterNetwork {
+	switch {
+	case s.Network != nil || s.ControlPlanes.From == nil:
+	case existing != nil:
+		return existing.Spec.ForProvider.Network
+	case class != nil:
+		return class.Spec.Network
+	}
+	return s.Network
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/identify"
+	"github.com/maesh/provider-ichor/internal/machineclass"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
@@ -34,7 +35,7 @@ type settingsKey struct {
 // New returns the roster of a topology. An inventory without an entry in inventories is unavailable.
 func New(name string, s topology.TalosTopologySpec, inventories map[string]*v1alpha1.TalosInventory) Roster {
 	r := Roster{
-		Spec:   planner.Spec{Name: name, ControlPlanes: s.ControlPlanes.Count, Removals: s.Removals},
+		Spec:   planner.Spec{Name: name, ControlPlanes: s.ControlPlanes.Count, Removals: s.Removals, Talos: s.Versions.Normalized().Talos},
 		groups: ClassGroups(s), settings: map[settingsKey]v1alpha1.TalosMachineParameters{},
 	}
 	for _, m := range List(s) {
@@ -85,22 +86,48 @@ func (r Roster) offers(p topology.Pool, inventory *v1alpha1.TalosInventory) []pl
 	return all
 }
 
-// Parameters returns the parameters of a machine that the planner has listed. install and destroysDisk apply to a machine from a class.
-func (r Roster) Parameters(e planner.Entry, install v1alpha1.MachineInstall, destroysDisk bool) v1alpha1.TalosMachineParameters {
+// Parameters returns the parameters of a machine that the planner has listed. class and zone apply to a machine from a class.
+func (r Roster) Parameters(e planner.Entry, class machineclass.Settings, zone string) v1alpha1.TalosMachineParameters {
 	p := r.settings[settingsKey{e.Source, e.Pool, e.Name}]
 	if i := slices.IndexFunc(r.groups, func(g Group) bool { return g.Pool == e.Pool }); e.Source == planner.FromClass {
-		p = FromClass(r.groups[i], topology.Machine{}, install, destroysDisk).Parameters
+		p = FromClass(r.groups[i], topology.Machine{Zone: zone}, class).Parameters
 	}
 	identify.Set(&p, e.Identity)
 	p.Approved, p.ClusterRef = e.Approved, &v1alpha1.ClusterReference{Name: r.Spec.Name}
 	return p
 }
 
+// ParametersWithoutClass is Parameters for an existing machine whose settings from its class are not known. previous are the settings of
+// the group that the machine has; its further patches and extensions come from the class. If they are nil, both stay unchanged.
+func (r Roster) ParametersWithoutClass(
+	e planner.Entry, was v1alpha1.TalosMachineParameters, previous *topology.Settings,
+) v1alpha1.TalosMachineParameters {
+	class := machineclass.Settings{Install: was.Install, DestroysDisk: was.Reset.Disposable}
+	if previous != nil {
+		class.ConfigPatches = was.ConfigPatches[min(len(previous.ConfigPatches), len(was.ConfigPatches)):]
+		class.Extensions = slices.DeleteFunc(extensionsOf(was.Installer), func(name string) bool {
+			return slices.Contains(extensionsOf(previous.Installer), name)
+		})
+	}
+	p := r.Parameters(e, class, was.Node.Labels[corev1.LabelTopologyZone])
+	if previous == nil {
+		p.ConfigPatches, p.Installer = was.ConfigPatches, was.Installer
+	}
+	return p
+}
+
+func extensionsOf(i *v1alpha1.Installer) []string {
+	if i == nil || i.Extensions == nil {
+		return nil
+	}
+	return slices.Clone(*i.Extensions)
+}
+
 // Observe returns the state of the TalosMachine that has a name within its topology.
 func Observe(name string, o *v1alpha1.TalosMachine) planner.Machine {
 	p, annotations := o.Spec.ForProvider, o.GetAnnotations()
 	m := planner.Machine{
-		Entry: entryOf(name, o.GetLabels()[topology.LabelPool], p), Created: o.GetCreationTimestamp().Time,
+		Entry: entryOf(name, o.GetLabels()[topology.LabelPool], p), UID: string(o.GetUID()), Created: o.GetCreationTimestamp().Time,
 		Deleting: meta.WasDeleted(o), Allowed: annotations[v1alpha1.AnnotationAllowDelete] == "true",
 		HasVM: annotations[topology.AnnotationVM] != "", Disposable: p.Reset.Disposable, Held: meta.IsPaused(o),
 		Orphaned: o.GetManagementPolicies() != nil && o.LeftAlone(), // The API server defaults missing policies to all actions.

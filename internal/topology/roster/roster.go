@@ -22,6 +22,8 @@ type Machine struct {
 	Role v1alpha1.MachineRole
 	// Pool is the pool of a worker. It is empty for a control plane.
 	Pool string
+	// Class is empty unless the machine is a VM from a class.
+	Class string
 	// Parameters are the parameters of its TalosMachine, including inherited settings.
 	Parameters v1alpha1.TalosMachineParameters
 }

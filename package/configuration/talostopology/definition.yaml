@@ -2614,12 +2614,43 @@ spec:
                   type: string
                 type: array
                 x-kubernetes-list-type: set
+              lastNumbers:
+                additionalProperties:
+                  type: integer
+                description: LastNumbers holds the highest number that a VM has had,
+                  by name prefix, such as cp or workers. New VMs get higher numbers.
+                type: object
               lookedAt:
                 description: |-
                   LookedAt is when the topology was last reconciled, to the minute. It is updated only while Crossplane's circuit breaker drops events
                   of the composed resources (Responsive=False). Each update is an event that lets the circuit breaker close after its cooldown.
                 format: date-time
                 type: string
+              refusedVMs:
+                description: RefusedVMs lists the VMs that the API server has refused
+                  recently.
+                items:
+                  description: A VMRefusal records that the API server has refused
+                    to create a VM, for example because of a ResourceQuota.
+                  properties:
+                    machine:
+                      description: Machine is the name of the machine within the topology.
+                      type: string
+                    message:
+                      description: Message is the error of the API server.
+                      type: string
+                    retryAt:
+                      description: RetryAt is the time of the next attempt to create
+                        a VM for the pool or the control plane of the machine.
+                      format: date-time
+                      type: string
+                  required:
+                  - machine
+                  - message
+                  - retryAt
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               removing:
                 description: Removing is the name of the machine that is being removed.
                 type: string
@@ -2650,9 +2681,17 @@ spec:
                     address:
                       description: Address is the address that the VM reports.
                       type: string
+                    assignedAddress:
+                      description: AssignedAddress is the address that the class has
+                        assigned to the VM.
+                      type: string
                     class:
                       description: Class is the TalosMachineClass that the VM was
                         created from.
+                      type: string
+                    failureDomain:
+                      description: FailureDomain is the failure domain that the class
+                        has assigned to the VM.
                       type: string
                     machine:
                       description: Machine is the name of the machine within the topology,
@@ -2680,6 +2719,10 @@ spec:
                     state:
                       description: State is Running, Provisioning or Deleting, or
                         the reason of a problem, as in the VMsReady condition.
+                      type: string
+                    talosVersion:
+                      description: TalosVersion is the value of cluster.talosVersion
+                        in the template of the VM. It does not change in an upgrade.
                       type: string
                   required:
                   - machine

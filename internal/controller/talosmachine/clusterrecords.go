@@ -3,6 +3,7 @@ package talosmachine
 import (
 	"context"
 	"fmt"
+	"maps"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
@@ -18,22 +19,29 @@ func (p parts) recordFailedChange(ctx context.Context, mg *v1alpha1.TalosMachine
 	if r, err := mg.ChangeRecord(); err != nil || r.Change == "" || r.Outcome == v1alpha1.ChangeKept {
 		return err
 	}
+	return p.updateCluster(ctx, mg, func(c *v1alpha1.TalosCluster) error {
+		failure, err := survey.UnrecordedFailure(c, mg)
+		if failure == nil {
+			return err
+		}
+		return c.SetFailedChange(*failure)
+	})
+}
+
+// updateCluster changes the annotations of the TalosCluster of a deleted machine, unless the cluster is deleted too.
+func (p parts) updateCluster(ctx context.Context, mg *v1alpha1.TalosMachine, change func(*v1alpha1.TalosCluster) error) error {
 	c := &v1alpha1.TalosCluster{}
 	if err := p.reader.Get(ctx, clusterOf(mg), c); kerrors.IsNotFound(err) || meta.WasDeleted(c) {
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("cannot get the TalosCluster: %w", err)
 	}
-	failure, err := survey.UnrecordedFailure(c, mg)
-	if failure == nil {
-		return err
-	}
 	after := c.DeepCopy()
-	if err := after.SetFailedChange(*failure); err != nil {
+	if err := change(after); err != nil || maps.Equal(after.GetAnnotations(), c.GetAnnotations()) {
 		return err
 	}
 	if err := optimistic.Patch(ctx, p.kube, c, after); err != nil {
-		return fmt.Errorf("cannot record the failed change in the TalosCluster: %w", err)
+		return fmt.Errorf("cannot record the outcome of the machine in the TalosCluster: %w", err)
 	}
 	return nil
 }
