@@ -79,6 +79,8 @@ type MachineSpec struct {
 	UUID string
 	// Schematic and TalosVersion describe the boot media.
 	Schematic, TalosVersion string
+	// Installed is true if Talos is already on the disk, as with a disk image.
+	Installed bool
 }
 
 // Add adds a machine and powers it on. It does not wait for maintenance mode.
@@ -86,7 +88,7 @@ func (f *Fleet) Add(ctx context.Context, spec MachineSpec) (Machine, error) {
 	var out Machine
 	err := f.call(ctx, http.MethodPost, "/machines", url.Values{
 		"name": {spec.Name}, "address": {spec.Address}, "dhcpAddress": {spec.DHCPAddress}, "uuid": {spec.UUID},
-		"schematic": {spec.Schematic}, "talosVersion": {spec.TalosVersion},
+		"schematic": {spec.Schematic}, "talosVersion": {spec.TalosVersion}, "installed": {strconv.FormatBool(spec.Installed)},
 	}, &out)
 	return out, err
 }

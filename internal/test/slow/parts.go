@@ -49,7 +49,7 @@ func Parts() []Part {
 		kill("talos-ca", "credentials", "talos-ca"),
 		kill("kubernetes-ca", "kubernetes-ca"),
 		kill("lifecycle", "bringup", "teardown", "reset", "reinstall"),
-		e2e("short"), e2e("recovery"), e2e("whole"), e2e("class"), e2e("platform"),
+		e2e("short"), e2e("recovery"), e2e("whole"), e2e("class"), e2e("domains"), e2e("platform"),
 		lab("demo", "TestDemo"),
 		lab("soak", "TestSoak"),
 		{Name: "talosctl", Packages: []string{"./internal/test/simulator"}, Tests: []string{"TestTalosctl"}, Paths: environment},

@@ -45,6 +45,10 @@ type Options struct {
 	// Config reaches the API server as an administrator.
 	Config *rest.Config
 
+	// ChartRBAC runs Crossplane with the permissions of its default Helm installation, instead of as an administrator. It requires the
+	// controller that aggregates ClusterRoles.
+	ChartRBAC bool
+
 	// Dir keeps logs, certificates, caches and what packages run.
 	Dir string
 
@@ -163,19 +167,14 @@ func (c *Crossplane) startCore(ctx context.Context, binary, source string) error
 	if err != nil {
 		return err
 	}
-	kubeconfig, err := labkube.Kubeconfig(c.o.Config)
-	if err != nil {
-		return err
-	}
-	admin := filepath.Join(c.o.Dir, "admin.kubeconfig")
-	if err := writeFiles(c.o.Dir, map[string][]byte{"admin.kubeconfig": kubeconfig}); err != nil {
-		return err
-	}
 	if err := c.prepareNamespace(ctx); err != nil {
 		return err
 	}
+	if err := c.writeKubeconfigs(ctx, source); err != nil {
+		return err
+	}
 	env := []string{
-		"KUBECONFIG=" + admin,
+		c.kubeconfigVariable(coreAccount),
 		"POD_NAMESPACE=" + Namespace,
 		"TLS_CA_SECRET_NAME=" + caSecret,
 		"TLS_SERVER_SECRET_NAME=" + serverSecret,
@@ -226,7 +225,8 @@ func (c *Crossplane) startCore(ctx context.Context, binary, source string) error
 	c.later(func() error { return c.running().Stop() })
 	c.rbac, err = labkube.StartProcess(labkube.Command{
 		Name: "crossplane rbac", Path: binary, Log: filepath.Join(c.o.Dir, "crossplane-rbac.log"), Grace: 10 * time.Second,
-		Env: env, Args: []string{"rbac", "start"},
+		Env:  append([]string{c.kubeconfigVariable(rbacAccount)}, env[1:]...),
+		Args: []string{"rbac", "start", "--provider-clusterrole=crossplane:allowed-provider-permissions"},
 	})
 	if err != nil {
 		return fmt.Errorf("cannot start Crossplane's RBAC manager: %w", err)

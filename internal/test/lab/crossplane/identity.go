@@ -9,6 +9,7 @@ import (
 	authenticationv1 "k8s.io/api/authentication/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -21,28 +22,37 @@ const tokenSeconds = 24 * 60 * 60
 // nothing here carries out, tells Crossplane's RBAC manager which account the revision's rights go to.
 func (r *packageRuntime) identify(ctx context.Context, rev pkgv1.PackageRevisionWithRuntime, dir string) error {
 	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: rev.GetName()}}
-	if err := createOrUpdate(ctx, r.kube, account); err != nil {
+	content, err := kubeconfigFor(ctx, r.kube, r.o.Config, account)
+	if err != nil {
 		return err
 	}
 	if err := createOrUpdate(ctx, r.kube, deploymentFor(rev)); err != nil {
 		return err
 	}
+	return writeFiles(dir, map[string][]byte{"kubeconfig": content})
+}
+
+// kubeconfigFor creates a service account, and returns a kubeconfig with its token.
+func kubeconfigFor(ctx context.Context, kube client.Client, server *rest.Config, account *corev1.ServiceAccount) ([]byte, error) {
+	if err := createOrUpdate(ctx, kube, account); err != nil {
+		return nil, err
+	}
 	seconds := int64(tokenSeconds)
 	token := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: &seconds}}
-	if err := r.kube.SubResource("token").Create(ctx, account, token); err != nil {
-		return fmt.Errorf("cannot get a token for %q: %w", rev.GetName(), err)
+	if err := kube.SubResource("token").Create(ctx, account, token); err != nil {
+		return nil, fmt.Errorf("cannot get a token for %q: %w", account.GetName(), err)
 	}
 	const name = "pod"
 	config := clientcmdapi.NewConfig()
-	config.Clusters[name] = &clientcmdapi.Cluster{Server: r.o.Config.Host, CertificateAuthorityData: r.o.Config.CAData}
+	config.Clusters[name] = &clientcmdapi.Cluster{Server: server.Host, CertificateAuthorityData: server.CAData}
 	config.AuthInfos[name] = &clientcmdapi.AuthInfo{Token: token.Status.Token}
 	config.Contexts[name] = &clientcmdapi.Context{Cluster: name, AuthInfo: name}
 	config.CurrentContext = name
 	content, err := clientcmd.Write(*config)
 	if err != nil {
-		return fmt.Errorf("cannot write a kubeconfig: %w", err)
+		return nil, fmt.Errorf("cannot write a kubeconfig: %w", err)
 	}
-	return writeFiles(dir, map[string][]byte{"kubeconfig": content})
+	return content, nil
 }
 
 func deploymentFor(rev client.Object) *appsv1.Deployment {

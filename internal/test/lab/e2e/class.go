@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -54,19 +55,22 @@ type classRun struct {
 	recorder *recorder
 	kills    killPlan
 
+	// class returns the manifest of the class, and extraSpec holds further lines for the spec of the topology.
+	class     func(name, namespace, image string) string
+	extraSpec []string
 	// image is the image in the VM template, and edits counts the edits of the class and the topology.
 	image string
 	edits int
 	// The remaining fields describe the current cluster. admin is the monitor's client for it.
 	kind, name             string
 	controlPlanes, workers int
-	repairs                bool
+	repairAfter            time.Duration
 	admin                  kubernetes.Interface
 }
 
 // runClass runs the Class part. It prints the measured waits even if a step fails.
 func (e *E2E) runClass(ctx context.Context, skip []string) error {
-	c := &classRun{E2E: e, image: "first"}
+	c := &classRun{E2E: e, class: vm.Class, image: "first"}
 	defer c.stop()
 	var checks []probe.Check
 	add := func(name, description string, run func(context.Context) error) {
@@ -165,7 +169,7 @@ func (c *classRun) await(ctx context.Context, state string, check func(context.C
 }
 
 func (c *classRun) applyClass(ctx context.Context) error {
-	return c.apply(ctx, vm.Class(className, namespace, c.image))
+	return c.apply(ctx, c.class(className, namespace, c.image))
 }
 
 func (c *classRun) recordEdit() {
@@ -176,13 +180,17 @@ func (c *classRun) recordEdit() {
 // resize applies the topology as the tenant. The monitor allows the larger of the old and the new count for each role.
 func (c *classRun) resize(ctx context.Context, controlPlanes, workers int) error {
 	c.monitor.SetLimit(max(controlPlanes, c.controlPlanes) + max(workers, c.workers))
+	return c.applyTopology(ctx, controlPlanes, workers)
+}
+
+func (c *classRun) applyTopology(ctx context.Context, controlPlanes, workers int) error {
 	c.controlPlanes, c.workers = controlPlanes, workers
-	repair, secret := "", ""
-	if c.repairs {
-		repair = fmt.Sprintf(", repair: {after: %s}", repairAfter)
+	repair, extra := "", slices.Clone(c.extraSpec)
+	if c.repairAfter > 0 {
+		repair = fmt.Sprintf(", repair: {after: %s}", c.repairAfter)
 	}
 	if c.kind == topology.KindClaim {
-		secret = fmt.Sprintf("writeConnectionSecretToRef: {name: %s}", secretOf(c.name))
+		extra = append(extra, fmt.Sprintf("writeConnectionSecretToRef: {name: %s}", secretOf(c.name)))
 	}
 	manifest := fmt.Sprintf(`apiVersion: %s
 kind: %s
@@ -191,7 +199,7 @@ spec:
   controlPlanes: {count: %d, from: {class: %s}}
   pools: [{name: workers, replicas: %d, from: {class: %[6]s}%[8]s}]
   %[9]s
-`, topology.SchemeGroupVersion, c.kind, c.name, namespace, controlPlanes, className, workers, repair, secret)
+`, topology.SchemeGroupVersion, c.kind, c.name, namespace, controlPlanes, className, workers, repair, strings.Join(extra, "\n  "))
 	c.recordEdit()
 	_, err := c.pipe(ctx, manifest, "apply", "-f", "-", "--as="+tenant)
 	return err
@@ -225,7 +233,7 @@ func (c *classRun) awaitSize(ctx context.Context) error {
 			return errors.Join(fmt.Errorf("%d VMs exist, want %d", len(vms), want), err)
 		}
 		for _, o := range vms {
-			if image, _, _ := unstructured.NestedString(o.Object, "spec", "image"); image != c.image {
+			if image := vm.Field(&o, "image"); image != c.image {
 				return fmt.Errorf("VM %s has the image %q, want %q", o.GetName(), image, c.image)
 			}
 		}
@@ -259,7 +267,7 @@ func (c *classRun) checkFleet(ctx context.Context) error {
 }
 
 func (c *classRun) create(ctx context.Context, kind, name string, controlPlanes, workers int) error {
-	c.kind, c.name, c.controlPlanes, c.workers, c.repairs = kind, name, 0, 0, false
+	c.kind, c.name, c.controlPlanes, c.workers, c.repairAfter = kind, name, 0, 0, 0
 	if err := c.resize(ctx, controlPlanes, workers); err != nil {
 		return err
 	}

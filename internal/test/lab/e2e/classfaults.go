@@ -122,7 +122,7 @@ func (c *classRun) findWorker(ctx context.Context) (*unstructured.Unstructured, 
 }
 
 func (c *classRun) repairWorker(ctx context.Context) error {
-	c.repairs = true
+	c.repairAfter = repairAfter
 	if err := c.resize(ctx, c.controlPlanes, c.workers); err != nil {
 		return err
 	}

@@ -36,11 +36,16 @@ const (
 	Practice Part = "practice"
 	Class    Part = "class"
 	Recovery Part = "recovery"
+	// Domains uses a class with failure domains, addresses and disk images. Crossplane has the RBAC of its Helm chart.
+	Domains Part = "domains"
 )
+
+// UsesVMs reports whether the machines of a part come from a class.
+func (p Part) UsesVMs() bool { return p == Class || p == Platform || p == Domains }
 
 // Machines returns the number of unconfigured machines that a part needs: the examples plus spares, or the largest claim.
 func Machines(part Part) int {
-	if part == Class || part == Platform {
+	if part.UsesVMs() {
 		return 0
 	}
 	if part == Short || part == Practice || part == Recovery {
@@ -88,6 +93,7 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 	}
 	c, err := crossplane.Start(ctx, crossplane.Options{
 		Config: l.Config(), Dir: filepath.Join(l.Dir, "crossplane"), Environment: environment(o.Part), Out: o.Out,
+		ChartRBAC: o.Part == Domains,
 	})
 	if err != nil {
 		return err
@@ -98,6 +104,8 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 	switch o.Part {
 	case Class:
 		err = e.runClass(ctx, o.Skip)
+	case Domains:
+		err = e.runDomains(ctx)
 	case Platform:
 		err = e.runPlatform(ctx)
 	default:

@@ -66,3 +66,12 @@ func (e *E2E) refused(ctx context.Context, words []string, args ...string) error
 	}
 	return probe.ContainsAll(text, words...)
 }
+
+func (e *E2E) kubectlAll(ctx context.Context, commands ...string) error {
+	for _, command := range commands {
+		if _, err := e.kubectl(ctx, strings.Fields(command)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -81,15 +81,6 @@ func (p *platformRun) applyExample(ctx context.Context, name string, replacement
 	return err
 }
 
-func (p *platformRun) kubectlAll(ctx context.Context, commands ...string) error {
-	for _, command := range commands {
-		if _, err := p.kubectl(ctx, strings.Fields(command)...); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 func (p *platformRun) startVMs(ctx context.Context) (err error) {
 	if err := p.apply(ctx, vm.Manifests); err != nil {
 		return err

@@ -41,9 +41,9 @@ type recorder struct {
 	lastCall uint64
 
 	state sync.Mutex
-	// machines maps the name of a VM to its latest simulated machine, and vms is the number of existing VMs.
+	// machines maps the name of a VM to its latest simulated machine, and vms holds the machines of the existing VMs.
 	machines   map[string]string
-	vms        int
+	vms        map[string]bool
 	conditions map[string]string
 	cluster    string
 	workload   kubernetes.Interface
@@ -61,7 +61,10 @@ func startRecorder(ctx context.Context, l *lab.Lab, monitor *vm.Monitor, notify 
 	if err != nil {
 		return nil, fmt.Errorf("cannot create the timeline log: %w", err)
 	}
-	r := &recorder{fleet: l.Fleet, monitor: monitor, notify: notify, log: log, machines: map[string]string{}, conditions: map[string]string{}}
+	r := &recorder{
+		fleet: l.Fleet, monitor: monitor, notify: notify, log: log,
+		machines: map[string]string{}, vms: map[string]bool{}, conditions: map[string]string{},
+	}
 	factory := dynamicinformer.NewDynamicSharedInformerFactory(client, 0)
 	for resource, observe := range map[schema.GroupVersionResource]func(*unstructured.Unstructured, bool){
 		vm.VirtualMachines: r.observeVM,
@@ -154,13 +157,11 @@ func (r *recorder) logConditions(o *unstructured.Unstructured) {
 func (r *recorder) observeVM(o *unstructured.Unstructured, gone bool) {
 	machine := vm.MachineName(o)
 	r.state.Lock()
-	if r.machines[o.GetName()] != machine {
-		r.machines[o.GetName()] = machine
-		r.vms++
-		r.monitor.CheckCount(r.vms)
-	}
-	if gone {
-		r.vms--
+	if r.machines[o.GetName()] = machine; gone {
+		delete(r.vms, machine)
+	} else if !r.vms[machine] {
+		r.vms[machine] = true
+		r.monitor.CheckCount(len(r.vms))
 	}
 	r.state.Unlock()
 	r.record(vmCreated, machine)

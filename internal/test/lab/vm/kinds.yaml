@@ -20,6 +20,11 @@ spec:
               properties:
                 image: {type: string}
                 cpus: {type: integer}
+                host: {type: string}
+                address: {type: string}
+                diskImage: {type: string, description: The Talos version on the disk. Without it the VM boots from an ISO.}
+                serial: {type: string, description: Late initialization copies this field from the running VM.}
+                managementPolicies: {type: array, items: {type: string}, default: ["*"]}
             status:
               type: object
               x-kubernetes-preserve-unknown-fields: true
@@ -45,6 +50,7 @@ spec:
               type: object
               properties:
                 targets: {type: array, items: {type: string}}
+                managementPolicies: {type: array, items: {type: string}, default: ["*"]}
             status:
               type: object
               x-kubernetes-preserve-unknown-fields: true

@@ -17,6 +17,9 @@ type machine struct {
 }
 
 func (m *machine) sync(ctx context.Context, o *unstructured.Unstructured) (_ status, err error) {
+	if m.p.isDown(o) {
+		return status{address: m.started.Address, uuid: m.started.UUID, failure: HostDown}, nil
+	}
 	if m.started.Name == "" {
 		if time.Now().Before(m.due) {
 			return status{}, nil
@@ -24,7 +27,11 @@ func (m *machine) sync(ctx context.Context, o *unstructured.Unstructured) (_ sta
 		if !m.reserveQuota() {
 			return status{failure: QuotaExceeded}, nil
 		}
-		if m.started, err = m.p.o.Fleet.Add(ctx, lab.MachineSpec{Name: MachineName(o), Address: m.p.allocateAddress().String()}); err != nil {
+		spec := lab.MachineSpec{Name: MachineName(o), Address: Field(o, "address"), TalosVersion: Field(o, "diskImage")}
+		if spec.Installed = spec.TalosVersion != ""; spec.Address == "" {
+			spec.Address = m.p.allocateAddress().String()
+		}
+		if m.started, err = m.p.o.Fleet.Add(ctx, spec); err != nil {
 			return status{}, err
 		}
 	}
@@ -54,6 +61,9 @@ func (m *machine) destroy(ctx context.Context, o *unstructured.Unstructured) err
 	m.p.mu.Lock()
 	m.p.running--
 	m.p.mu.Unlock()
+	if _, err := m.p.o.Fleet.At(ctx, m.started.Address); err != nil {
+		return nil //nolint:nilerr // A scenario has destroyed the machine.
+	}
 	return m.p.o.Fleet.Destroy(ctx, m.started.Name)
 }
 

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -34,6 +35,9 @@ const (
 
 // QuotaExceeded is the message of the Synced condition of a VM that exceeds the quota.
 const QuotaExceeded = "cannot create the VM: quota exceeded"
+
+// HostDown is the message of the Synced condition of a VM whose host is down.
+const HostDown = "cannot observe the VM: the host does not respond"
 
 // Options configures a Provider.
 type Options struct {
@@ -59,6 +63,9 @@ type Provider struct {
 	quota   int // The maximum number of running VMs, or 0 for no limit.
 	running int
 	hidden  string // The name of the VM that reports no address.
+	down    string // The host that is down.
+	// orphans holds the infrastructure whose object was deleted without the policy Delete, by external name.
+	orphans map[string]external
 	failure error
 }
 
@@ -80,7 +87,7 @@ func Start(ctx context.Context, o Options) (*Provider, error) {
 		return nil, fmt.Errorf("cannot create a client: %w", err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	p := &Provider{o: o, client: client, cancel: cancel, next: o.FirstAddress}
+	p := &Provider{o: o, client: client, cancel: cancel, next: o.FirstAddress, orphans: map[string]external{}}
 	p.factory = dynamicinformer.NewDynamicSharedInformerFactory(client, 0)
 	err = errors.Join(
 		p.watch(ctx, VirtualMachines, func() external {
@@ -101,6 +108,9 @@ func (p *Provider) Stop() {
 	p.cancel()
 	p.factory.Shutdown()
 	p.workers.Wait()
+	for _, e := range p.orphans {
+		e.close()
+	}
 }
 
 // Err returns an error if the Provider could not create or destroy a machine or a load balancer.
@@ -124,6 +134,30 @@ func (p *Provider) HideAddress(name string) {
 	p.hidden = name
 }
 
+// SetHostDown makes the observation of all VMs on a host fail. They are then neither created nor deleted. An empty name ends the fault.
+func (p *Provider) SetHostDown(host string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.down = host
+}
+
+func (p *Provider) isDown(o *unstructured.Unstructured) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.down != "" && p.down == Field(o, "host")
+}
+
+// swapOrphan stores the infrastructure with the external name of an object, and returns the previous value. nil stands for none.
+func (p *Provider) swapOrphan(o *unstructured.Unstructured, e external) external {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	previous := p.orphans[MachineName(o)]
+	if p.orphans[MachineName(o)] = e; e == nil {
+		delete(p.orphans, MachineName(o))
+	}
+	return previous
+}
+
 func (p *Provider) allocateAddress() netip.Addr {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -140,7 +174,10 @@ func (p *Provider) watch(ctx context.Context, resource schema.GroupVersionResour
 		if !ok {
 			return
 		}
-		w := &worker{api: p.client.Resource(resource).Namespace(o.GetNamespace()), external: create()}
+		w := &worker{p: p, api: p.client.Resource(resource).Namespace(o.GetNamespace()), external: p.swapOrphan(o, nil)}
+		if w.external == nil {
+			w.external = create()
+		}
 		p.workers.Go(func() {
 			if err := w.run(ctx, informer.GetStore(), o); err != nil && ctx.Err() == nil {
 				p.mu.Lock()
@@ -154,15 +191,21 @@ func (p *Provider) watch(ctx context.Context, resource schema.GroupVersionResour
 
 // A worker reconciles one object.
 type worker struct {
-	api       dynamic.ResourceInterface
-	external  external
-	reported  *status
-	destroyed bool
+	p        *Provider
+	api      dynamic.ResourceInterface
+	external external
+	reported *status
+	// released is true once the infrastructure is destroyed or orphaned.
+	released, orphaned bool
 }
 
 // run reconciles the object until it is gone.
 func (w *worker) run(ctx context.Context, store cache.Store, first *unstructured.Unstructured) error {
-	defer w.external.close()
+	defer func() {
+		if !w.orphaned {
+			w.external.close()
+		}
+	}()
 	for {
 		item, _, _ := store.Get(first)
 		o, exists := item.(*unstructured.Unstructured)
@@ -183,16 +226,15 @@ func (w *worker) reconcile(ctx context.Context, o *unstructured.Unstructured) er
 	switch hasFinalizer := slices.Contains(finalizers, finalizer); {
 	case deleting && !hasFinalizer:
 		return nil
-	case deleting:
-		if !w.destroyed {
-			if err := w.external.destroy(ctx, o); err != nil {
-				return err
-			}
-			w.destroyed = true
+	case deleting && !w.p.isDown(o): // A managed resource is deleted only after a successful observation.
+		if err := w.release(ctx, o); err != nil {
+			return err
 		}
 		return w.setFinalizers(ctx, o, slices.DeleteFunc(finalizers, func(f string) bool { return f == finalizer }))
 	case !hasFinalizer:
 		return w.setFinalizers(ctx, o, append(finalizers, finalizer))
+	case w.reported != nil && w.reported.uuid != "" && Field(o, "serial") == "" && allows(o, "LateInitialize"):
+		return w.patch(ctx, o, map[string]any{"spec": map[string]any{"serial": w.reported.uuid}})
 	}
 	s, err := w.external.sync(ctx, o)
 	if err != nil || (w.reported != nil && *w.reported == s) {
@@ -205,8 +247,24 @@ func (w *worker) reconcile(ctx context.Context, o *unstructured.Unstructured) er
 	return nil
 }
 
+// release destroys the infrastructure, or keeps it for a later object with the same external name.
+func (w *worker) release(ctx context.Context, o *unstructured.Unstructured) error {
+	if w.released {
+		return nil
+	}
+	if w.released, w.orphaned = true, !allows(o, "Delete"); w.orphaned {
+		w.p.swapOrphan(o, w.external)
+		return nil
+	}
+	return w.external.destroy(ctx, o)
+}
+
+// setFinalizers also records the external name.
 func (w *worker) setFinalizers(ctx context.Context, o *unstructured.Unstructured, finalizers []string) error {
-	return w.patch(ctx, o, map[string]any{"metadata": map[string]any{"finalizers": finalizers, "resourceVersion": o.GetResourceVersion()}})
+	return w.patch(ctx, o, map[string]any{"metadata": map[string]any{
+		"finalizers": finalizers, "resourceVersion": o.GetResourceVersion(),
+		"annotations": map[string]any{meta.AnnotationKeyExternalName: MachineName(o)},
+	}})
 }
 
 func (w *worker) patch(ctx context.Context, o *unstructured.Unstructured, fields map[string]any, subresources ...string) error {

@@ -1,11 +1,15 @@
 // Package vm simulates a Crossplane provider of virtual machines and load balancers, and monitors the order in which its resources are
-// deleted. It must never delay or refuse a deletion, because that would hide a wrong order.
+// deleted. It must never delay a deletion unless a host is down, because that would hide a wrong order.
 package vm
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
+	"slices"
+	"strings"
 
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -59,8 +63,42 @@ spec:
 `, name, namespace, image, Port)
 }
 
+// Hosts are the failure domains in SpreadClass, and Range has its addresses.
+const Hosts, Range = "[a, b, c]", "127.10.0.100-127.10.0.119"
+
+// SpreadClass is like Class, with failure domains, assigned addresses, a disk image for each Talos version, a patch and no late
+// initialization.
+func SpreadClass(name, namespace, image string) string {
+	return strings.NewReplacer(
+		"  vm:\n", fmt.Sprintf(`  failureDomains: %s
+  addresses: [%s]
+  configPatches: [{inline: "machine: {sysctls: {kernel.domainname: '${machine.failureDomain}'}}"}]
+  vm:
+    talosUpgrade: Replace
+    ready: has(object.status.address)
+`, Hosts, Range),
+		"    address: object.status.address\n", "",
+		"spec: {image:", `spec: {host: "${machine.failureDomain}", address: "${machine.address}", diskImage: "${cluster.talosVersion}", `+
+			"managementPolicies: [Observe, Create, Update, Delete], image:",
+	).Replace(Class(name, namespace, image))
+}
+
 // MachineName returns the name of the simulated machine of a VM. It is unique even if a later VM has the same name.
-func MachineName(vm metav1.Object) string { return fmt.Sprintf("%s.%.4s", vm.GetName(), vm.GetUID()) }
+func MachineName(vm metav1.Object) string {
+	return cmp.Or(meta.GetExternalName(vm), fmt.Sprintf("%s.%.4s", vm.GetName(), vm.GetUID()))
+}
+
+// Field returns a string in the spec of an object.
+func Field(o *unstructured.Unstructured, name string) string {
+	value, _, _ := unstructured.NestedString(o.Object, "spec", name)
+	return value
+}
+
+// allows reports whether the management policies of an object include an action.
+func allows(o *unstructured.Unstructured, action string) bool {
+	policies, _, _ := unstructured.NestedStringSlice(o.Object, "spec", "managementPolicies")
+	return slices.Contains(policies, "*") || slices.Contains(policies, action)
+}
 
 // Address returns the address in the status of a VM or a load balancer, or an empty string.
 func Address(o *unstructured.Unstructured) string {
