@@ -149,6 +149,9 @@ func (c *core) tell(name, what string) error {
 		put(o, int64(len(value)), "status", "atProvider", "controlPlanes", "approved")
 	case "uid":
 		o.SetOwnerReferences([]metav1.OwnerReference{{Kind: "Other", Name: "other", UID: "other", Controller: ptr.To(true)}})
+	case "uncollected": // The garbage collector has removed the reference to the topology, and has not deleted the object yet.
+		o.SetDeletionTimestamp(nil)
+		o.SetOwnerReferences([]metav1.OwnerReference{{Kind: v1alpha1.TalosClusterKind, Name: "prod", UID: "earlier"}})
 	case "lost":
 		for i, ref := range c.refs {
 			if ref == name {

@@ -227,7 +227,7 @@ func (in *Input) observeRequired(req *fnv1.RunFunctionRequest) error {
 			}
 		}
 		name, isMachine := strings.CutPrefix(u.GetAnnotations()[annotationResourceName], prefixMachine)
-		if isEarlier(u, in.Owner.UID) {
+		if isEarlier(u, in.Owner.UID) || (len(cluster.GetItems()) == 0 && awaitsCollection(u)) {
 			in.Earlier = append(in.Earlier, u.GetKind()+" "+u.GetName()+removalOf(r.GetResource()).Suffix())
 		}
 		if in.Machines[name] != nil || !isMachine || !controlledBy(u, in.Owner.UID) {
@@ -255,6 +255,13 @@ func isEarlier(u *unstructured.Unstructured, uid string) bool {
 		return string(c.UID) != uid
 	}
 	return u.GetDeletionTimestamp() != nil
+}
+
+// awaitsCollection reports whether a TalosCluster owns an object that has no controller. The garbage collector removes the reference to
+// a deleted topology from a TalosMachine, and deletes the machine only some time after that cluster is gone.
+func awaitsCollection(u *unstructured.Unstructured) bool {
+	return metav1.GetControllerOf(u) == nil &&
+		slices.ContainsFunc(u.GetOwnerReferences(), func(o metav1.OwnerReference) bool { return o.Kind == v1alpha1.TalosClusterKind })
 }
 
 func controlledBy(u *unstructured.Unstructured, uid string) bool {
