@@ -25,7 +25,7 @@ spec:
   install:
     disk: /dev/sda
   failureDomains: [pve1, pve2, pve3] # The Proxmox hosts.
-  addresses: [192.0.2.10-192.0.2.99] # No DHCP server may assign these addresses.
+  addresses: [192.0.2.20-192.0.2.99] # No DHCP server may assign these addresses.
   parameters:
     - {name: cpus, type: integer, default: 2, minimum: 2, maximum: 16}
     - {name: memoryGiB, type: integer, default: 4, minimum: 2, maximum: 64}

@@ -117,7 +117,7 @@ func (u *Use) machineVariables(m Machine) map[string]any {
 
 // HasImage reports whether the VMs of a class depend on the Talos version.
 func HasImage(class *v1alpha1.TalosMachineClass) bool {
-	return bytes.Contains(class.Spec.VM.Template.Raw, []byte(fieldVersion))
+	return bytes.Contains(class.Spec.VM.Template.Raw, []byte(varCluster+"."+fieldVersion))
 }
 
 // Revision returns a digest of a rendered VM and the name of its class. A VM whose revision changes is replaced, so the result must stay

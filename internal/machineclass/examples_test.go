@@ -42,7 +42,7 @@ const (
 var exampleCases = []exampleCase{{
 	class: "proxmox",
 	rendered: []string{
-		`"nodeName":"pve2"`, `"address":"192.0.2.10/24"`, `talos-v1.13.9-nocloud-amd64.iso`, `"agent":[{"enabled":false}]`, examplePolicies,
+		`"nodeName":"pve2"`, `"address":"192.0.2.20/24"`, `talos-v1.13.9-nocloud-amd64.iso`, `"agent":[{"enabled":false}]`, examplePolicies,
 		`"bootOrder":["scsi0","ide3"]`, `"dedicated":4096`, `"targets":["192.0.2.11","192.0.2.12"]`,
 	},
 	starting: `
@@ -57,7 +57,7 @@ status:
     started: true
     smbios: [{uuid: ` + exampleUUID + `}]
     networkDevice: [{macAddress: "BC:24:11:00:53:01"}]`,
-	want:   planner.Report{Address: "192.0.2.10", UUID: exampleUUID, HardwareAddress: "bc:24:11:00:53:01"},
+	want:   planner.Report{Address: "192.0.2.20", UUID: exampleUUID, HardwareAddress: "bc:24:11:00:53:01"},
 	failed: `status: {conditions: ` + exampleFailure + `}`, wantError: "no capacity",
 	wantURL: "https://prod.team-a.k8s.example.org:6443",
 }, {

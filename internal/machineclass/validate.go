@@ -77,7 +77,7 @@ func validateMachine(class *v1alpha1.TalosMachineClass) error {
 	case s.VM.Address == "" && len(s.Addresses) == 0:
 		return errors.New("spec.vm.address: it is required in a class without spec.addresses")
 	case s.VM.TalosUpgrade == v1alpha1.TalosUpgradeReplace && !HasImage(class):
-		return errors.New("spec.vm.talosUpgrade: Replace requires cluster.talosVersion in spec.vm.template")
+		return errors.New("spec.vm.talosUpgrade: the value Replace requires cluster.talosVersion in spec.vm.template")
 	}
 
 	_, err := Addresses(class)

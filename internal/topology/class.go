@@ -209,7 +209,10 @@ func (r *Resource) compareWith(g *Group, talosVersion string) {
 	r.TalosVersion = cmp.Or(r.TalosVersion, talosVersion) // Earlier releases did not record it.
 	now, err := g.record(r.Name, r.Placement)
 	if err != nil {
-		return // The VM is left unchanged. The error is reported if a new VM is needed.
+		if g.Offers(r.Placement) { // Otherwise the VM is replaced anyway.
+			r.Problem = machineclass.Invalid(fmt.Errorf("VM %s is left unchanged: %w", r.Name, err))
+		}
+		return
 	}
 	switch r.Outdated = now.revision() != r.Record.revision(); {
 	case !r.Outdated && g.Offers(r.Placement):

@@ -42,7 +42,7 @@ type core struct {
 	blind bool
 	// refused is a composed resource that admission refuses to create, as a machine that somebody else has taken a moment ago.
 	refused string
-	// forbidden is a composed resource that exceeds a quota. Unlike an invalid resource, it ends the reconcile.
+	// forbidden names the composed resources that exceed a quota. Unlike an invalid resource, each ends the reconcile.
 	forbidden string
 	// born counts the objects, so that each is younger than the one before.
 	born  int64
@@ -178,7 +178,7 @@ func (c *core) pass() []string {
 			break
 		}
 
-		if name == c.forbidden {
+		if slices.Contains(strings.Fields(c.forbidden), name) {
 			message := fmt.Sprintf("cannot compose resources: cannot apply composed resource %q: exceeded quota", name)
 			set(c.xr, "Synced", "False", "ReconcileError", message)
 

@@ -85,6 +85,8 @@ func (c *core) setClass(changes ...datadriven.CmdArg) {
 		case "upgrade":
 			put(u, change.Vals[0], "spec", "vm", "talosUpgrade")
 			put(u, "${cluster.talosVersion}", "spec", "vm", "template", "spec", "image")
+		case "only-image":
+			put(u, "${{'"+change.Vals[0]+"': cluster.talosVersion}[cluster.talosVersion]}", "spec", "vm", "template", "spec", "image")
 		case "policies":
 			put(u, list([]string{"Observe", "Create", "Update", "Delete"}), "spec", "vm", "template", "spec", "managementPolicies")
 		case "settings":
@@ -320,6 +322,8 @@ func (c *core) tellInfrastructure(o *unstructured.Unstructured, key, value strin
 	switch key {
 	case "address", "uuid":
 		put(o, value, "status", key)
+	case "talos":
+		put(o, value, "status", "atProvider", "talosVersion")
 	case "edited-address":
 		put(o, value, "spec", "forProvider", "address")
 	case "unlabeled":

@@ -57,6 +57,8 @@ type Input struct {
 	// Invalid names the composed resources that the last reconcile could not apply. Refusals are the VMs that could not be created.
 	Invalid  []string
 	Refusals []topology.VMRefusal
+	// LastRefusal is the error of a VM that has ended the last reconcile, or is empty.
+	LastRefusal string
 	// LastNumbers is the value in the status.
 	LastNumbers map[string]int
 	// ReportsVMs is true if the topology already has the VMsReady condition.

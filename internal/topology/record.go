@@ -63,6 +63,8 @@ type Resource struct {
 
 	// Record is the stored record, and Updated has the corrections from the class.
 	Record, Updated Record
+	// Problem is set if the class cannot render this VM.
+	Problem *machineclass.Problem
 	// Object is the observed object.
 	Object map[string]any
 }

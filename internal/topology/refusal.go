@@ -34,21 +34,22 @@ func (in *Input) readRefusals(synced xpv2.Condition, earlier []topology.VMRefusa
 	if match := invalidResources.FindStringSubmatch(synced.Message); match != nil {
 		in.Invalid = strings.Fields(strings.ReplaceAll(match[1], ",", " "))
 	}
-	match := refusedVM.FindStringSubmatch(synced.Message)
-	if match != nil && in.VMs[match[1]] == nil && !slices.ContainsFunc(in.Refusals, func(r topology.VMRefusal) bool { return r.Machine == match[1] }) {
-		retryAt := metav1.NewTime(in.Now.Add(refusalBackoff)).Rfc3339Copy()
-		in.Refusals = append(in.Refusals, topology.VMRefusal{Machine: match[1], Message: fmt.Sprintf("%.300s", match[2]), RetryAt: retryAt})
+	if match := refusedVM.FindStringSubmatch(synced.Message); match != nil && in.VMs[match[1]] == nil {
+		in.LastRefusal = fmt.Sprintf("%.300s", strings.TrimSuffix(match[2], "."))
+		in.Refusals = append(slices.DeleteFunc(in.Refusals, func(r topology.VMRefusal) bool { return r.Machine == match[1] }),
+			topology.VMRefusal{Machine: match[1], Message: in.LastRefusal, RetryAt: metav1.NewTime(in.Now.Add(refusalBackoff)).Rfc3339Copy()})
 	}
 }
 
-// refusalFor returns the error with which a VM of a group was refused, or an empty string.
+// refusalFor returns the error with which a VM of a group was refused, or an empty string. Right after a refusal it applies to all groups,
+// because the next refusal would end the reconcile before the first one is recorded.
 func (in *Input) refusalFor(g planner.Group) string {
 	for _, r := range in.Refusals {
 		if prefix, _ := planner.SplitName(r.Machine); prefix == g.NamePrefix() {
-			return strings.TrimSuffix(r.Message, ".")
+			return r.Message
 		}
 	}
-	return ""
+	return in.LastRefusal
 }
 
 // isRefused reports whether the API server has refused the VM or the TalosMachine of a machine as invalid.

@@ -1,8 +1,10 @@
 package topology
 
 import (
+	"cmp"
 	"encoding/json"
 	"hash/crc32"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -59,6 +61,9 @@ func (in *Input) readReservations(req *fnv1.RunFunctionRequest) {
 // observeReservations adds the reservations to the input of the planner.
 func (in *Input) observeReservations(o *planner.Observed) {
 	o.Held, o.Seed = in.HeldAddresses, int(crc32.ChecksumIEEE([]byte(in.Owner.Namespace+"/"+in.Owner.Name))>>1)
+	if endpoint, err := url.Parse(cmp.Or(in.Spec.Endpoint, in.Cluster.Endpoint)); err == nil {
+		o.Held[endpoint.Hostname()] = true // It may be a virtual IP.
+	}
 	o.Reservations = map[string]planner.Reservation{}
 	for name, r := range in.Reservations {
 		isListed := in.ListedReservations[reservationName(in, name)] == r.AssignedAddress

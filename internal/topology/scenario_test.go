@@ -25,7 +25,7 @@ import (
 //	class <option>…      create or replace the machine class; see setClass
 //	foreign <name>       add a VM of another topology
 //	hold <kind> <address>  add a reservation (ConfigMap) or a VM with an address in another namespace
-//	quota                forbid the composed resource in the input, or none
+//	quota                forbid the composed resources in the input, or none
 //	vms                  list the placement of the VMs
 //	boot                 run the provider of the VMs and the Usage controller once
 //	removed              finish the removals that are in progress

@@ -168,6 +168,12 @@ func classProblems(in *Input, p Plan) []machineclass.Problem {
 		}
 	}
 
+	for _, v := range p.VMs {
+		if v.VM != nil && !v.Unwanted && in.VMs[v.Name].Problem != nil {
+			problems = append(problems, *in.VMs[v.Name].Problem)
+		}
+	}
+
 	if p.Endpoint.Problem != nil {
 		problems = append(problems, *p.Endpoint.Problem)
 	} else if p.Endpoint.Waiting != "" && in.Cluster.Exists {

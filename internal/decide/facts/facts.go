@@ -472,8 +472,7 @@ func (m Machine) IsApprovedControlPlane() bool {
 // state can last indefinitely, so the machine is not counted and no workflow waits for it.
 func (m Machine) IsKeptOut() bool { return m.Record != nil && m.Record.KeptOut }
 
-// CanOrphan reports whether the machine keeps running after only its TalosMachine is deleted. Messages must not suggest orphaning any
-// other machine: a disposable one would be destroyed without a drain, and a topology creates the TalosMachine of a VM again.
+// CanOrphan reports whether messages may suggest orphaning. A disposable machine would be destroyed, and a VM would be managed again.
 func (m Machine) CanOrphan() bool { return !m.Disposable && !m.HasVM }
 
 // APIServers returns the machines that run a Kubernetes API server, including those that are currently down.

@@ -37,8 +37,10 @@ type Instance struct {
 
 	// history is the observed one.
 	history History
-	// supersededBy is the value for Next. repairStop is the reason why the machine cannot be repaired now, or is empty.
-	supersededBy, repairStop string
+	// isSuperseded is true if a new VM takes the place of its Talos upgrade.
+	isSuperseded bool
+	// repairStop is the reason why the machine cannot be repaired now, or is empty.
+	repairStop string
 }
 
 func (m *Instance) isReady() bool   { return m.Machine != nil && m.Machine.Ready.True() }
@@ -91,7 +93,6 @@ func (p *planning) findInstances() {
 	for i, vm := range p.VMs {
 		m := &Instance{Name: vm.Name, VM: &p.VMs[i], Machine: p.machines[vm.Name], Report: vm.Report, history: vm.History}
 		m.Group, m.Placement, m.Unwanted = p.group(vm.Role, vm.Pool), vm.Placement, m.Machine == nil && (vm.Deleting || vm.Phase == Retiring)
-		p.markOutdated(m)
 		p.addInstance(m)
 	}
 	for i, m := range p.Machines {
@@ -101,6 +102,7 @@ func (p *planning) findInstances() {
 	}
 	slices.SortFunc(p.out.Instances, byName)
 	p.countNames()
+	p.markOutdated()
 }
 
 func byName(a, b *Instance) int { return cmp.Compare(a.Name, b.Name) }

@@ -1,15 +1,15 @@
 package planner
 
 import (
+	"fmt"
 	"maps"
-	"strconv"
 	"strings"
 )
 
 // SplitName returns the prefix and the number in the name of a machine from a class. The number is zero if the name has none.
 func SplitName(machine string) (prefix string, number int) {
 	i := strings.LastIndexByte(machine, '-')
-	number, _ = strconv.Atoi(machine[i+1:])
+	_, _ = fmt.Sscanf(machine[i+1:], "%d", &number)
 	return machine[:max(i, 0)], number
 }
 

@@ -207,8 +207,9 @@ type Cluster struct {
 type Machine struct {
 	Entry
 
-	UID     string
-	Created time.Time
+	// Talos is the version that the machine runs. It may be empty.
+	UID, Talos string
+	Created    time.Time
 	// Referenced is true while the topology has a resource reference to the machine. Crossplane deletes referenced resources that are not
 	// desired.
 	Referenced bool

@@ -1,19 +1,54 @@
 package planner
 
-import "slices"
+import (
+	"cmp"
+	"slices"
 
-// markOutdated decides whether a VM must be replaced, because it differs from the one that its class would create.
-func (p *planning) markOutdated(m *Instance) {
-	if m.supersededBy = m.history.SupersededBy; !m.IsUsable() {
-		return
+	"github.com/maesh/provider-ichor/internal/compat"
+)
+
+// markOutdated decides which VMs must be replaced, because they differ from those that their class would create.
+func (p *planning) markOutdated() {
+	for _, m := range p.out.Instances {
+		m.isSuperseded = p.isSuperseded(m)
 	}
-	g, hasOtherVersion := m.Group, m.Group.HasImage && m.TalosVersion != p.Talos
-	// The provider reports a machine only while all checks of the upgrade pass, and the replacement itself can fail those.
-	isDue := m.supersededBy == p.Talos || (m.Machine != nil && m.Machine.AwaitsReplacement)
-	if m.supersededBy = ""; isDue && hasOtherVersion && g.ReplacesOnUpgrade {
-		m.supersededBy = p.Talos
+	p.imageVersion = p.selectImageVersion()
+	for _, m := range p.out.Instances {
+		hasWrongImage := m.IsUsable() && m.Group.HasImage && m.isUnused() && m.TalosVersion != p.imageVersion
+		m.Outdated = m.VM != nil && m.IsUsable() && (m.VM.Outdated || m.isSuperseded || hasWrongImage || !m.Group.Offers(m.Placement))
 	}
-	m.Outdated = m.VM.Outdated || m.supersededBy != "" || (hasOtherVersion && m.isUnused()) || !g.Offers(m.Placement)
+}
+
+// isSuperseded reports whether a new VM takes the place of the Talos upgrade of a machine. The provider reports a machine only while all
+// checks of the upgrade pass. A replacement that has started can fail those checks, so it is recorded.
+func (p *planning) isSuperseded(m *Instance) bool {
+	return m.VM != nil && m.IsUsable() && m.Group.ReplacesOnUpgrade && m.TalosVersion != p.Talos &&
+		(m.history.SupersededBy == p.Talos || (m.Machine != nil && m.Machine.AwaitsReplacement))
+}
+
+// selectImageVersion returns the Talos version for new VMs. That is the version of the control planes until an upgrade has passed its
+// checks. Any other replacement could otherwise upgrade etcd without them.
+func (p *planning) selectImageVersion() string {
+	running := ""
+	for _, m := range p.Machines {
+		if m.Role == ControlPlane && m.HasJoined && m.Talos != "" && (running == "" || compat.Newer(m.Talos, running)) {
+			running = m.Talos
+		}
+	}
+	if !compat.Newer(p.Talos, cmp.Or(running, p.Talos)) || slices.ContainsFunc(p.out.Instances, func(m *Instance) bool { return m.isSuperseded }) {
+		return p.Talos
+	}
+	return running
+}
+
+// trackSupersession records that the replacement for an upgrade has started. While the class is unusable, the record is kept.
+func (p *planning) trackSupersession(m *Instance) {
+	switch {
+	case !m.IsUsable():
+		m.Next.SupersededBy = m.history.SupersededBy
+	case m.isSuperseded && (m.Unwanted || len(p.wanted(m.Group)) > p.desiredVMs(m.Group)):
+		m.Next.SupersededBy = p.Talos
+	}
 }
 
 // Offers reports whether the class of the group can assign a failure domain and an address.

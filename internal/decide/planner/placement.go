@@ -12,7 +12,7 @@ import (
 func (p *planning) place(m *Instance) bool {
 	g := m.Group
 	reserved, hasReservation := p.Reservations[m.Name]
-	m.Placement = Placement{FailureDomain: reserved.FailureDomain, TalosVersion: p.Talos}
+	m.Placement = Placement{FailureDomain: reserved.FailureDomain, TalosVersion: p.imageVersion}
 	if !slices.Contains(g.Domains, m.FailureDomain) {
 		m.FailureDomain = p.selectDomain(g)
 	}
@@ -58,7 +58,7 @@ func (p *planning) indexAddresses() {
 }
 
 // selectDomain returns the failure domain with the fewest current machines of a group, so that a rolling replacement stays spread. It
-// avoids the domain of a VM that a user replaces before it was ever ready, because that domain may be down.
+// avoids a domain that is probably down.
 func (p *planning) selectDomain(g *Group) string {
 	if len(g.Domains) == 0 {
 		return ""
@@ -67,7 +67,7 @@ func (p *planning) selectDomain(g *Group) string {
 	for _, m := range p.out.Instances {
 		switch {
 		case m.Group != g:
-		case m.Unwanted && !m.wasReady() && slices.Contains(p.Removals, m.Name):
+		case m.Unwanted && p.hasFailedWithDomain(m):
 			failed[m.FailureDomain]++
 		case m.Unwanted:
 		case m.Outdated:
@@ -78,5 +78,16 @@ func (p *planning) selectDomain(g *Group) string {
 	}
 	return slices.MinFunc(g.Domains, func(a, b string) int {
 		return cmp.Or(failed[a]-failed[b], current[a]-current[b], outdated[a]-outdated[b])
+	})
+}
+
+// hasFailedWithDomain reports whether a machine is probably removed because its failure domain is down. The failure of a single VM is
+// no evidence, because its replacement must keep the spread.
+func (p *planning) hasFailedWithDomain(m *Instance) bool {
+	if !m.wasReady() {
+		return slices.Contains(p.Removals, m.Name)
+	}
+	return m.isDown() && slices.ContainsFunc(p.out.Instances, func(other *Instance) bool {
+		return other != m && other.FailureDomain == m.FailureDomain && other.isDown()
 	})
 }

@@ -73,17 +73,20 @@ func TestPlan(t *testing.T) {
 		// want is a part of the summary. The summary is empty if want is.
 		want string
 	}{
-		"Settled":          {func(*Observed) {}, ""},
-		"NameOfVM":         {func(o *Observed) { o.Listed = []Entry{{Name: "w-1"}} }, "a VM from a class has that name"},
-		"Invalid":          {func(o *Observed) { o.SpecErr, o.Removals = errors.New("typo"), []string{"w-1"} }, "until the topology is validtypo"},
-		"ListedCounts":     {func(o *Observed) { o.Listed, o.Groups[1].Count = []Entry{big}, 3 }, ""},
-		"KeptCounts":       {func(o *Observed) { o.Machines, o.Groups[1].Count = append(o.Machines, Machine{Entry: big}), 3 }, ""},
-		"BrokenTemplate":   {measured(0, errors.New("typo")), "TemplateInvalid: only 2 of 4 machines can be created: typo"},
-		"TooLarge":         {measured(MaxSize, nil), "adds w-3LimitReached: only 3 of 4 machines"},
-		"Replaces":         {outdated(func(*Observed) {}), "adds w-3"},
-		"OtherIsUnready":   {outdated(func(o *Observed) { o.Machines[2].Ready = no }), "when these machines are ready: w-2"},
-		"SlowDeletion":     {outdated(func(o *Observed) { deleteVM(o, time.Minute) }), "when w-2 and its VM are deleted"},
-		"StuckDeletion":    {outdated(func(o *Observed) { deleteVM(o, time.Hour) }), "adds w-3"},
+		"Settled":        {func(*Observed) {}, ""},
+		"NameOfVM":       {func(o *Observed) { o.Listed = []Entry{{Name: "w-1"}} }, "a VM from a class has that name"},
+		"Invalid":        {func(o *Observed) { o.SpecErr, o.Removals = errors.New("typo"), []string{"w-1"} }, "until the topology is validtypo"},
+		"ListedCounts":   {func(o *Observed) { o.Listed, o.Groups[1].Count = []Entry{big}, 3 }, ""},
+		"KeptCounts":     {func(o *Observed) { o.Machines, o.Groups[1].Count = append(o.Machines, Machine{Entry: big}), 3 }, ""},
+		"BrokenTemplate": {measured(0, errors.New("typo")), "TemplateInvalid: only 2 of 4 machines can be created: typo"},
+		"TooLarge":       {measured(MaxSize, nil), "adds w-3LimitReached: only 3 of 4 machines"},
+		"Replaces":       {outdated(func(*Observed) {}), "adds w-3"},
+		"OtherIsUnready": {outdated(func(o *Observed) { o.Machines[2].Ready = no }), "when these machines are ready: w-2"},
+		"SlowDeletion":   {outdated(func(o *Observed) { deleteVM(o, time.Minute) }), "when w-2 and its VM are deleted"},
+		"StuckDeletion":  {outdated(func(o *Observed) { deleteVM(o, time.Hour) }), "adds w-3"},
+		"MachineWithoutVM": {func(o *Observed) {
+			o.Groups[1].Count, o.VMs, o.Machines[2].Created = 1, o.VMs[:2], o.Now
+		}, "deletion of TalosMachine w-2"},
 		"InvalidWindow":    {outdated(func(o *Observed) { o.WindowErr = "no such zone" }), "no such zone"},
 		"ClusterPaused":    {outdated(func(o *Observed) { o.Cluster.Paused = true }), "the TalosCluster is paused"},
 		"ClusterNotReady":  {outdated(func(o *Observed) { o.Cluster.Ready = no }), "when the TalosCluster is ready"},

@@ -30,7 +30,6 @@ func (p *planning) recordHistory(m *Instance) {
 	phase := p.nextPhase(m)
 	m.Next = History{
 		Phase: phase, WasAttached: m.history.WasAttached || phase == Attached, WasReady: m.wasReady(), MachineUID: m.history.MachineUID,
-		SupersededBy: m.supersededBy,
 	}
 	if m.Machine != nil && m.Machine.Approved {
 		m.Next.MachineUID = m.Machine.UID
@@ -39,6 +38,7 @@ func (p *planning) recordHistory(m *Instance) {
 		m.Next.Unconfirmed = cmp.Or(m.history.Unconfirmed, p.Now.UTC().Truncate(time.Second))
 	}
 	p.trackRepair(m)
+	p.trackSupersession(m)
 }
 
 // confirmationTime is how long a VM waits for the confirmation of its removal. Crossplane may observe the TalosCluster later than the

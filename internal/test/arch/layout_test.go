@@ -86,7 +86,7 @@ var layout = map[string]layer{
 		},
 	},
 	"internal/decide/planner": {
-		imports: []string{"apis/reasons", "internal/decide/approval"},
+		imports: []string{"apis/reasons", "internal/compat", "internal/decide/approval"},
 	},
 	"internal/decide/identity": {
 		imports: []string{"internal/decide/approval", "internal/decide/facts"},
@@ -177,8 +177,8 @@ var layout = map[string]layer{
 	"internal/validation": {
 		imports: []string{
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/crd", "internal/decide/installer",
-			"internal/decide/planner", "internal/decide/rules", "internal/spec", "internal/talos/address", "internal/talos/machineconfig",
-			"internal/topology/roster",
+			"internal/decide/planner", "internal/decide/rules", "internal/machineclass", "internal/spec", "internal/talos/address",
+			"internal/talos/machineconfig", "internal/topology/roster",
 		},
 		never: both(noTalosAPI, noGRPC),
 	},
@@ -439,8 +439,8 @@ var layout = map[string]layer{
 	"internal/schedule": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/topology/roster": {
 		imports: []string{
-			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/identity", "internal/decide/planner", "internal/identify",
-			"internal/machineclass", "internal/talos/address",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/decide/identity", "internal/decide/planner",
+			"internal/identify", "internal/machineclass", "internal/talos/address",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},

@@ -135,6 +135,7 @@ func Observe(name string, o *v1alpha1.TalosMachine) planner.Machine {
 		Ready: ConditionOf(o, xpv2.TypeReady), Reachable: ConditionOf(o, v1alpha1.TypeReachable),
 		Removable: ConditionOf(o, v1alpha1.TypeRemovable), Removal: ConditionOf(o, v1alpha1.TypeRemoval),
 	}
+	m.Talos = o.Status.AtProvider.TalosVersion
 	m.PinnedUUID, _, _ = strings.Cut(o.PinnedUUID(), "+")
 	m.Joined = m.Ready.True() || (m.Reachable.Status == string(corev1.ConditionFalse) && o.Status.AtProvider.NodeName != "")
 	m.HasJoined = m.Joined || annotations[v1alpha1.AnnotationJoined] != ""

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -16,9 +17,13 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 	"github.com/maesh/provider-ichor/internal/test/lab/vm"
 )
+
+// replayTime exceeds the two seconds after which a deleted Usage deletes its resource by name. That cannot reach another cluster.
+const replayTime = 5 * time.Second
 
 // orphanCommand returns the kubectl arguments that remove Delete from the management policies of an object.
 func orphanCommand(object string) string {
@@ -99,6 +104,7 @@ func (c *classRun) handOver(ctx context.Context) error {
 			return c.await(ctx, "the delete is accepted", func(ctx context.Context) error { return c.kubectlAll(ctx, "delete "+target) })
 		},
 		func() error { return c.await(ctx, "only the PKI Secret remains", c.checkHandedOver) },
+		func() error { return lab.Pause(ctx, replayTime) },
 		func() error {
 			return c.kubectlAll(ctx, "patch secret "+pki.Name+` --type=merge -p={"metadata":{"finalizers":null}}`, "delete secret "+pki.Name)
 		},
@@ -133,7 +139,6 @@ func (c *classRun) saveInfrastructure(ctx context.Context) (saved []client.Objec
 			copied.SetName(o.GetName())
 			copied.SetLabels(o.GetLabels())
 			copied.SetAnnotations(o.GetAnnotations())
-			unstructured.RemoveNestedField(copied.Object, "spec", "managementPolicies")
 			saved = append(saved, copied)
 		}
 	}

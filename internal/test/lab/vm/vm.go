@@ -78,6 +78,7 @@ func SpreadClass(name, namespace, image string) string {
     ready: has(object.status.address)
 `, Hosts, Range),
 		"    address: object.status.address\n", "",
+		"spec: {targets:", "spec: {managementPolicies: [Observe, Create, Update, Delete], targets:",
 		"spec: {image:", `spec: {host: "${machine.failureDomain}", address: "${machine.address}", diskImage: "${cluster.talosVersion}", `+
 			"managementPolicies: [Observe, Create, Update, Delete], image:",
 	).Replace(Class(name, namespace, image))
