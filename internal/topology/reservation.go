@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"hash/crc32"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -60,7 +61,8 @@ func (in *Input) readReservations(req *fnv1.RunFunctionRequest) {
 
 // observeReservations adds the reservations to the input of the planner.
 func (in *Input) observeReservations(o *planner.Observed) {
-	o.Held, o.Seed = in.HeldAddresses, int(crc32.ChecksumIEEE([]byte(in.Owner.Namespace+"/"+in.Owner.Name))>>1)
+	o.Held, o.Seed = map[string]bool{}, int(crc32.ChecksumIEEE([]byte(in.Owner.Namespace+"/"+in.Owner.Name))>>1)
+	maps.Copy(o.Held, in.HeldAddresses)
 	if endpoint, err := url.Parse(cmp.Or(in.Spec.Endpoint, in.Cluster.Endpoint)); err == nil {
 		o.Held[endpoint.Hostname()] = true // It may be a virtual IP.
 	}

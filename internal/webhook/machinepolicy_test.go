@@ -20,7 +20,7 @@ func merge(format string, args ...any) client.Patch {
 // TestMachinePolicy: a site says which machines there may be, and tenants do not.
 func TestMachinePolicy(t *testing.T) {
 	ns := newNamespace(t)
-	before := newMachine(ns, "before")
+	before := newMachine(ns, "before", unapproved)
 	create(t, before)
 	site := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "site"}}
 	site.Spec.Credentials.Source = "None"
@@ -46,16 +46,12 @@ func TestMachinePolicy(t *testing.T) {
 	)
 	expectRefusal(t, api.Create(t.Context(), newMachine(ns, "name", at("cp-1.example.org"))), "MachineNotAllowed", "is not an IP address")
 	expectAdmitted(t, api.Patch(t.Context(), before.DeepCopy(), merge(`{"spec":{"forProvider":{"node":{"labels":{"a":"b"}}}}}`)))
-	expectRefusal(
-		t,
-		api.Patch(t.Context(), before.DeepCopy(), merge(`{"spec":{"forProvider":{"address":"203.0.113.67"}}}`)),
-		"MachineNotAllowed",
-	)
+	move := merge(`{"spec":{"forProvider":{"address":"203.0.113.67"}}}`)
 
 	// Crossplane applies the other resources of a topology, and its status, only after the reason Invalid.
 	for manager, wantInvalid := range map[string]bool{compositionManager: true, "kubectl": false} {
-		created := api.Create(t.Context(), newMachine(ns, "composed", at("203.0.113.68")), client.FieldOwner(manager))
-		patched := api.Patch(t.Context(), before.DeepCopy(), merge(`{"spec":{"forProvider":{"address":"203.0.113.67"}}}`), client.FieldOwner(manager))
+		created := api.Create(t.Context(), newMachine(ns, "composed", unapproved, at("203.0.113.68")), client.FieldOwner(manager))
+		patched := api.Patch(t.Context(), before.DeepCopy(), move, client.FieldOwner(manager))
 		for _, err := range []error{created, patched} {
 			if expectRefusal(t, err, "MachineNotAllowed"); kerrors.IsInvalid(err) != wantInvalid {
 				t.Errorf("the field manager %s gets the reason %q", manager, kerrors.ReasonForError(err))
