@@ -134,7 +134,8 @@ func (c *core) find(s *fnv1.ResourceSelector) *fnv1.Resources {
 	found := &fnv1.Resources{}
 	for _, name := range c.names() {
 		o := c.objects[name]
-		match := o.GetAPIVersion() == s.GetApiVersion() && o.GetKind() == s.GetKind() && (s.Namespace == nil || o.GetNamespace() == s.GetNamespace()) &&
+		match := o.GetAPIVersion() == s.GetApiVersion() && o.GetKind() == s.GetKind() &&
+			(s.Namespace == nil || o.GetNamespace() == s.GetNamespace()) &&
 			(s.GetMatchName() == "" || o.GetName() == s.GetMatchName())
 		for key, value := range s.GetMatchLabels().GetLabels() {
 			match = match && o.GetLabels()[key] == value

@@ -307,7 +307,8 @@ func keepForeignMetadata(before, want *unstructured.Unstructured) {
 	}
 
 	for key, value := range before.GetAnnotations() {
-		if key == v1alpha1.AnnotationJoined || key == v1alpha1.AnnotationRemovedMachines || strings.HasPrefix(key, v1alpha1.AnnotationHoldPrefix) {
+		if key == v1alpha1.AnnotationJoined || key == v1alpha1.AnnotationRemovedMachines ||
+			strings.HasPrefix(key, v1alpha1.AnnotationHoldPrefix) {
 			meta.AddAnnotations(want, map[string]string{key: value})
 		}
 	}

@@ -23,7 +23,8 @@ import (
 func Setup(mgr ctrl.Manager, reader client.Reader) error {
 	s, j := survey.NewWith(reader, nil, clock.RealClock{}), validation.New(configMapsIn(reader))
 	machines := newMachineWebhook(survey.Index(mgr.GetClient(), mgr.GetFieldIndexer()), reader, s, j)
-	err := ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosMachine{}).WithValidator(composedValidator[*v1alpha1.TalosMachine]{machines}).Complete()
+	err := ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosMachine{}).
+		WithValidator(composedValidator[*v1alpha1.TalosMachine]{machines}).Complete()
 	if err != nil {
 		return fmt.Errorf("cannot set up the TalosMachine webhook: %w", err)
 	}

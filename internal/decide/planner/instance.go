@@ -97,7 +97,8 @@ func (p *planning) findInstances() {
 	}
 	for i, m := range p.Machines {
 		if m.HasVM && p.vms[m.Name] == nil && !p.listed.has[m.Name] {
-			p.addInstance(&Instance{Name: m.Name, Machine: &p.Machines[i], Group: p.group(m.Role, m.Pool), Placement: p.Reservations[m.Name].Placement})
+			reserved := p.Reservations[m.Name].Placement
+			p.addInstance(&Instance{Name: m.Name, Machine: &p.Machines[i], Group: p.group(m.Role, m.Pool), Placement: reserved})
 		}
 	}
 	slices.SortFunc(p.out.Instances, byName)

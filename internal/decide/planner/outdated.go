@@ -35,7 +35,8 @@ func (p *planning) selectImageVersion() string {
 			running = m.Talos
 		}
 	}
-	if !compat.Newer(p.Talos, cmp.Or(running, p.Talos)) || slices.ContainsFunc(p.out.Instances, func(m *Instance) bool { return m.isSuperseded }) {
+	hasPassedChecks := slices.ContainsFunc(p.out.Instances, func(m *Instance) bool { return m.isSuperseded })
+	if hasPassedChecks || !compat.Newer(p.Talos, cmp.Or(running, p.Talos)) {
 		return p.Talos
 	}
 	return running

@@ -67,11 +67,8 @@ func (p *planning) desireVM(m *Instance, getsMachine bool) {
 		m.KeepUsage = hasUsage || m.Machine != nil || getsMachine
 		return
 	case p.isUnconfirmed(m):
-		if m.KeepUsage = hasUsage; m.Next.Phase == Retiring && p.isConfirmationOverdue(m) {
-			m.Waiting = fmt.Sprintf("its TalosMachine is gone without a completed removal, so it may still run pods. To manage the machine "+
-				"again, remove %s from spec.removals. To delete the VM without a drain, annotate the topology with "+
-				"topology.ichor.maesh.dev/delete-vms: %[1]s", m.Name)
-		}
+		m.KeepUsage = hasUsage
+		p.reportUnconfirmed(m)
 		return
 	case p.mayBeEtcdMember(m.VM):
 		m.KeepUsage, m.Waiting = hasUsage, "the TalosCluster does not confirm that the machine has left etcd. If the cluster reports an etcd "+
@@ -82,6 +79,14 @@ func (p *planning) desireVM(m *Instance, getsMachine bool) {
 	// Crossplane has already deleted a retiring VM that it no longer references, even if its cache does not show that yet. The
 	// exception is a VM without an owner reference, which regains it by being desired.
 	m.KeepVM = (m.KeepVM && m.VM.Referenced) || !m.VM.Controlled
+}
+
+func (p *planning) reportUnconfirmed(m *Instance) {
+	if m.Next.Phase == Retiring && p.isConfirmationOverdue(m) {
+		m.Waiting = fmt.Sprintf("its TalosMachine is gone without a completed removal, so it may still run pods. To manage the machine "+
+			"again, remove %s from spec.removals. To delete the VM without a drain, annotate the topology with "+
+			"topology.ichor.maesh.dev/delete-vms: %[1]s", m.Name)
+	}
 }
 
 // nextPhase returns the phase to record on a VM.

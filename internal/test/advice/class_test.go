@@ -209,7 +209,10 @@ var classStories = []story{
 		told: vmsMessage, ends: hasRunningVMs,
 		ways: []follow{
 			{words: "Use fewer machines", do: editingPool(func(p *topologyv1.Pool) { p.Replicas = ptr.To(1) })},
-			{words: "have an administrator extend its spec.addresses", do: editingClass(func(s *classSpec) { s.Addresses[0] = "198.51.100.1-198.51.100.2" })},
+			{
+				words: "have an administrator extend its spec.addresses",
+				do:    editingClass(func(s *classSpec) { s.Addresses[0] = "198.51.100.1-198.51.100.2" }),
+			},
 		},
 	},
 	{

@@ -244,9 +244,14 @@ var vmStories = []story{
 		ways: []follow{{words: "Resumes automatically when the cause is fixed", do: func(w *world, _ string) { w.exceedsQuota = false }}},
 	},
 	{
-		name: "VMRefused", begin: withClass(func(w *world, _ string) { w.foreignVM = cluster + "-" + firstVM }), told: vmsMessage,
-		ends: hasRunningVMs,
-		ways: []follow{{words: "Resumes automatically when the cause is fixed", do: func(w *world, _ string) { w.foreignVM = "" }}, replaceFirstVM},
+		name:  "VMRefused",
+		begin: withClass(func(w *world, _ string) { w.foreignVM = cluster + "-" + firstVM }),
+		told:  vmsMessage,
+		ends:  hasRunningVMs,
+		ways: []follow{
+			{words: "Resumes automatically when the cause is fixed", do: func(w *world, _ string) { w.foreignVM = "" }},
+			replaceFirstVM,
+		},
 	},
 	{
 		name: "VMStillInEtcd",

@@ -134,7 +134,8 @@ func (c *classRun) saveInfrastructure(ctx context.Context) (saved []client.Objec
 		list.SetGroupVersionKind(vm.VirtualMachines.GroupVersion().WithKind(kind))
 		err = errors.Join(err, c.kube.List(ctx, list, client.MatchingLabels{topology.LabelTopology: c.name}))
 		for _, o := range list.Items {
-			copied := &unstructured.Unstructured{Object: map[string]any{"apiVersion": o.GetAPIVersion(), "kind": o.GetKind(), "spec": o.Object["spec"]}}
+			copied := &unstructured.Unstructured{Object: map[string]any{"spec": o.Object["spec"]}}
+			copied.SetGroupVersionKind(o.GroupVersionKind())
 			copied.SetNamespace(o.GetNamespace())
 			copied.SetName(o.GetName())
 			copied.SetLabels(o.GetLabels())
@@ -146,7 +147,8 @@ func (c *classRun) saveInfrastructure(ctx context.Context) (saved []client.Objec
 }
 
 func (c *classRun) checkHandedOver(ctx context.Context) error {
-	left, err := c.quietKubectl(ctx, "get", "-o=name", "virtualmachines,loadbalancers,usages.protection.crossplane.io,talosmachines,talosclusters")
+	const kinds = "virtualmachines,loadbalancers,usages.protection.crossplane.io,talosmachines,talosclusters"
+	left, err := c.quietKubectl(ctx, "get", "-o=name", kinds)
 	if err != nil || left != "" {
 		return errors.Join(fmt.Errorf("objects remain: %s", left), err)
 	}

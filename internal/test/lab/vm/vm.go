@@ -63,8 +63,11 @@ spec:
 `, name, namespace, image, Port)
 }
 
-// Hosts are the failure domains in SpreadClass, and Range has its addresses.
-const Hosts, Range = "[a, b, c]", "127.10.0.100-127.10.0.119"
+// The failure domains and the addresses of SpreadClass.
+const (
+	Hosts = "[a, b, c]"
+	Range = "127.10.0.100-127.10.0.119"
+)
 
 // SpreadClass is like Class, with failure domains, assigned addresses, a disk image for each Talos version, a patch and no late
 // initialization.
