@@ -411,10 +411,12 @@ func (c *classRun) delete(ctx context.Context, cascade string) error {
 		if err := c.checkFleet(ctx); err != nil {
 			return err
 		}
-		left, err := c.quietKubectl(ctx, "get", "-o=name", "virtualmachines,loadbalancers,usages.protection.crossplane.io")
+		left, err := c.quietKubectl(ctx, "get", "-o=name", "virtualmachines,loadbalancers,usages.protection.crossplane.io,talosclusters")
 		if err != nil || left != "" {
 			return errors.Join(fmt.Errorf("objects remain: %s", left), err)
 		}
-		return c.nothingRemains(ctx)
+		// The Secret of a handover belongs to the tenant, so the teardown keeps it.
+		imported := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: importedSecret}}
+		return errors.Join(client.IgnoreNotFound(c.kube.Delete(ctx, imported)), c.nothingRemains(ctx))
 	})
 }

@@ -80,6 +80,9 @@ func (c *classRun) isManaged(name string) func(context.Context) error {
 	}
 }
 
+// importedSecret has the PKI after a handover.
+const importedSecret = "handed-over"
+
 // handOver follows the manual. The same API server stands for the new management cluster, after all objects of the old one are gone.
 func (c *classRun) handOver(ctx context.Context) error {
 	from, err := c.lab.Fleet.LastCall(ctx)
@@ -96,7 +99,7 @@ func (c *classRun) handOver(ctx context.Context) error {
 	commands = append(commands, "annotate "+target+" "+v1alpha1.AnnotationAllowDelete+"=true",
 		"wait "+target+" --for=condition="+topology.TypeDeletionProtected+"=false --timeout=3m")
 	var saved []client.Object
-	c.extraSpec = []string{"secretsRef: {name: handed-over}"}
+	c.extraSpec = []string{"secretsRef: {name: " + importedSecret + "}"}
 	err = inOrder(
 		func() error { return c.kubectlAll(ctx, commands...) },
 		func() (err error) { saved, err = c.saveInfrastructure(ctx); return err },
@@ -109,7 +112,7 @@ func (c *classRun) handOver(ctx context.Context) error {
 			return c.kubectlAll(ctx, "patch secret "+pki.Name+` --type=merge -p={"metadata":{"finalizers":null}}`, "delete secret "+pki.Name)
 		},
 		func() error {
-			err := c.kube.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "handed-over"}, Data: pki.Data})
+			err := c.kube.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: importedSecret}, Data: pki.Data})
 			for _, o := range saved {
 				err = errors.Join(err, c.kube.Create(ctx, o))
 			}
