@@ -49,6 +49,18 @@ func talosVersion(m facts.Machine, node facts.Node) string {
 // ForJoin returns the version for a new machine. If the whole cluster was upgraded manually, that is newer than the desired version.
 func ForJoin(desired string, running []string) string { return newest(desired, compat.Oldest(running)) }
 
+// ForNewMember returns the Talos version that a joining control plane installs. It keeps the minor version of the members until one of
+// them is upgraded, because a replacement would otherwise upgrade etcd without the checks and the snapshot. The provider does not
+// downgrade, so a newer boot medium gets the desired version.
+func ForNewMember(desired, medium string, members []string) string {
+	running := newest(compat.Oldest(members), members...)
+	if running == "" || SameMinor(running, desired) || compat.Newer(running, desired) ||
+		(compat.Newer(medium, running) && !SameMinor(medium, running)) {
+		return desired
+	}
+	return running
+}
+
 // KubeletForJoin returns the kubelet version for a new machine. The API servers may be as old as the oldest running version.
 func KubeletForJoin(allowed string, running []string) string {
 	return cmp.Or(allowed, compat.Oldest(running))

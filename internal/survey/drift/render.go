@@ -71,6 +71,9 @@ func (s Subject) input(ctx context.Context, version string, running []byte) (mac
 		}
 		cluster := s.Cluster.Status.AtProvider.Versions
 		desired.Version = upgrade.ForJoin(desired.Version, cluster.Talos)
+		if m := s.installed(); m.IsControlPlane && m.IsBootstrapped && !s.isInstalled() {
+			desired.Version = upgrade.ForNewMember(desired.Version, m.Version, m.Members)
+		}
 		in.KubernetesVersion = upgrade.ForJoin(in.KubernetesVersion, cluster.Kubernetes)
 		in.KubeletVersion = upgrade.KubeletForJoin(in.KubeletVersion, cluster.Kubernetes)
 		in.InstallImage, _ = installer.Select(desired, s.runningImage()) // FirstConfig checks the rendered image.

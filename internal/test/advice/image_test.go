@@ -10,6 +10,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 const (
@@ -347,6 +348,20 @@ func TestBootMediumDoesNotLowerEtcdVersion(t *testing.T) {
 	w.await("cp-2 reports its boot medium", func(w *world) bool { return w.machine("cp-2").Status.AtProvider.TalosVersion == talosVersion })
 	w.declare(installed)
 	w.await("cp-3 is refused", func(w *world) bool { return strings.Contains(configOf("cp-3")(w), "its etcd is too old to join") })
+}
+
+func TestNewControlPlaneDoesNotStartUpgrade(t *testing.T) {
+	w := newWorld(t)
+	w.grown(1, "cp-1")
+	w.pause("not now")
+	w.talos("v1.14.1")
+	w.add("cp-2", "w-1")
+	for name, want := range map[string]string{"cp-2": talosVersion, "w-1": "v1.14.1"} {
+		w.await(name+" is configured", func(w *world) bool { return w.box(name).Active != nil })
+		if image := machineconfig.InstallImage(w.box(name).Active); !strings.HasSuffix(image, ":"+want) {
+			t.Errorf("%s installs %s, want Talos %s", name, image, want)
+		}
+	}
 }
 
 func TestRenameDrainsFirst(t *testing.T) {
