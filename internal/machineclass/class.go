@@ -3,11 +3,11 @@
 package machineclass
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -115,9 +115,12 @@ func (u *Use) machineVariables(m Machine) map[string]any {
 	return all
 }
 
+// versionReference matches both a field selection and an index.
+var versionReference = regexp.MustCompile(varCluster + `\s*(\.|\[)\W*` + fieldVersion)
+
 // HasImage reports whether the VMs of a class depend on the Talos version.
 func HasImage(class *v1alpha1.TalosMachineClass) bool {
-	return bytes.Contains(class.Spec.VM.Template.Raw, []byte(varCluster+"."+fieldVersion))
+	return versionReference.Match(class.Spec.VM.Template.Raw)
 }
 
 // Revision returns a digest of a rendered VM and the name of its class. A VM whose revision changes is replaced, so the result must stay

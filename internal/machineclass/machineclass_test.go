@@ -160,6 +160,7 @@ func TestValidate(t *testing.T) {
 		"NoDomains":        {spec: "configPatches: [{inline: 'a: ${machine.failureDomain}'}]", want: "configPatches[0].inline: machine.failureDomain"},
 		"HugePatch":        {spec: "configPatches: [{inline: a}, {inline: " + strings.Repeat("a", maxTemplate) + "}]", want: "larger than 32 KiB"},
 		"ReplaceNoImage":   {spec: "vm: {talosUpgrade: Replace}", want: "Replace requires cluster.talosVersion"},
+		"ReplaceByIndex":   {spec: "vm: {talosUpgrade: Replace, template: {" + vm + `, spec: "${cluster['talosVersion']}"}}`},
 		"VersionInURL":     {spec: "endpoint: {url: cluster.talosVersion}", want: "cluster.talosVersion does not exist"},
 		"EscapingPattern":  {spec: "parameters: [{}, {}, {pattern: 'a)|(.*'}]", want: "invalid pattern"},
 	} {

@@ -75,7 +75,8 @@ func (in *Input) observeReservations(o *planner.Observed) {
 
 func reservationName(in *Input, machine string) string { return machineName(in, machine) + "-address" }
 
-// renderReservations adds a ConfigMap for each assigned address. It exists before the VM, and until the VM and its TalosMachine are gone.
+// renderReservations adds a ConfigMap for each assigned address. It exists before the VM, and while the topology observes the VM or its
+// TalosMachine.
 func renderReservations(in *Input, p Plan, objects map[string]object) error {
 	for _, v := range p.VMs {
 		if v.AssignedAddress == "" {

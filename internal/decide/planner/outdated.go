@@ -12,9 +12,9 @@ func (p *planning) markOutdated() {
 	for _, m := range p.out.Instances {
 		m.isSuperseded = p.isSuperseded(m)
 	}
-	p.imageVersion = p.selectImageVersion()
+	p.etcdImageVersion = p.selectEtcdImageVersion()
 	for _, m := range p.out.Instances {
-		hasWrongImage := m.IsUsable() && m.Group.HasImage && m.isUnused() && m.TalosVersion != p.imageVersion
+		hasWrongImage := m.IsUsable() && m.Group.HasImage && m.isUnused() && m.TalosVersion != p.imageVersion(m.Group)
 		m.Outdated = m.VM != nil && m.IsUsable() && (m.VM.Outdated || m.isSuperseded || hasWrongImage || !m.Group.Offers(m.Placement))
 	}
 }
@@ -26,16 +26,24 @@ func (p *planning) isSuperseded(m *Instance) bool {
 		(m.history.SupersededBy == p.Talos || (m.Machine != nil && m.Machine.AwaitsReplacement))
 }
 
-// selectImageVersion returns the Talos version for new VMs. That is the version of the control planes until an upgrade has passed its
-// checks. Any other replacement could otherwise upgrade etcd without them.
-func (p *planning) selectImageVersion() string {
+// imageVersion returns the Talos version for the new VMs of a group. A worker with an older version would take no pods until its upgrade.
+func (p *planning) imageVersion(g *Group) string {
+	if g.Role == ControlPlane {
+		return p.etcdImageVersion
+	}
+	return p.Talos
+}
+
+// selectEtcdImageVersion returns the version of the control planes until the upgrade of one has passed its checks. Any other replacement
+// could otherwise upgrade etcd without them.
+func (p *planning) selectEtcdImageVersion() string {
 	running := ""
 	for _, m := range p.Machines {
 		if m.Role == ControlPlane && m.HasJoined && m.Talos != "" && (running == "" || compat.Newer(m.Talos, running)) {
 			running = m.Talos
 		}
 	}
-	hasPassedChecks := slices.ContainsFunc(p.out.Instances, func(m *Instance) bool { return m.isSuperseded })
+	hasPassedChecks := slices.ContainsFunc(p.out.Instances, func(m *Instance) bool { return m.isSuperseded && m.Group.Role == ControlPlane })
 	if hasPassedChecks || !compat.Newer(p.Talos, cmp.Or(running, p.Talos)) {
 		return p.Talos
 	}

@@ -12,7 +12,7 @@ import (
 func (p *planning) place(m *Instance) bool {
 	g := m.Group
 	reserved, hasReservation := p.Reservations[m.Name]
-	m.Placement = Placement{FailureDomain: reserved.FailureDomain, TalosVersion: p.imageVersion}
+	m.Placement = Placement{FailureDomain: reserved.FailureDomain, TalosVersion: p.imageVersion(g)}
 	if !slices.Contains(g.Domains, m.FailureDomain) {
 		m.FailureDomain = p.selectDomain(g)
 	}

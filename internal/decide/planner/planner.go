@@ -62,8 +62,8 @@ type planning struct {
 	vms         map[string]*VM
 	instances   map[string]*Instance
 	isRequested map[string]bool
-	// imageVersion is the Talos version for new VMs.
-	imageVersion string
+	// etcdImageVersion is the Talos version for new control plane VMs.
+	etcdImageVersion string
 	// assigned holds the machine that uses each address.
 	assigned map[string]string
 	// added counts the new VMs of each class, and lastNumber holds the number of the last new VM with each name prefix.

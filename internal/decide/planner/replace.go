@@ -64,7 +64,10 @@ func (p *planning) hasPendingRemoval() bool {
 const deletionTime = 5 * time.Minute
 
 // delaysReplacement reports whether a machine or its VM is being removed. A VM that is stuck in its deletion only counts toward the limit
-// of its class.
+// of its class. The successor of a VM that did not start is placed while that VM is still known, so that it avoids the same domain.
 func (p *planning) delaysReplacement(m *Instance) bool {
+	if m.Machine == nil && m.FailureDomain != "" && !m.wasReady() && p.hasFailedWithDomain(m) {
+		return false
+	}
 	return m.Unwanted && (m.Machine != nil || m.VM.Deleted.IsZero() || p.Now.Sub(m.VM.Deleted) < deletionTime)
 }

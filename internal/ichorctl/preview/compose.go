@@ -109,6 +109,9 @@ func (d *ClusterObjects) observe(s planner.Spec, classes map[string]*groupClass,
 			v.effect, v.cause = c.evaluateRevision(v)
 		}
 		observed := v.observe(classes[v.Pool], before.Machines[name] != nil)
+		if v.Revision == "" {
+			assumePlacement(&observed, o)
+		}
 		if m := before.Machines[name]; m != nil {
 			p := m.Spec.ForProvider
 			observed.Report = planner.Report{Address: p.Address, UUID: p.UUID, HardwareAddress: p.HardwareAddress}
@@ -218,4 +221,16 @@ func (f *Files) InventoryNames(key types.NamespacedName) []string {
 
 func inventoryID(namespace, name string) string {
 	return v1alpha1.TalosInventoryKind + "/" + namespace + "/" + name
+}
+
+// assumePlacement gives a VM of an unknown class a failure domain and an address that its group offers, so that it is not replaced.
+func assumePlacement(vm *planner.VM, o planner.Observed) {
+	for _, g := range o.Groups {
+		if g.Pool == vm.Pool && len(g.Domains) > 0 {
+			vm.FailureDomain = cmp.Or(vm.FailureDomain, g.Domains[len(o.VMs)%len(g.Domains)])
+		}
+		if g.Pool == vm.Pool && len(g.Addresses) > 0 {
+			vm.AssignedAddress = cmp.Or(vm.AssignedAddress, g.Addresses[len(o.VMs)%len(g.Addresses)])
+		}
+	}
 }
