@@ -1,0 +1,37 @@
+package facts
+
+import "time"
+
+// A Node is the state of a machine's Node in the Kubernetes API of the workload cluster.
+type Node struct {
+	// Exists is false if no Node has the machine's UUID or recorded name.
+	Exists bool
+	Name   string
+	Ready  bool
+	// MachineID identifies the Node if its system UUID does not, and is empty otherwise.
+	MachineID string
+	// ReportsNotReady is true if the kubelet itself set the Ready condition to False, for example because no CNI is installed.
+	ReportsNotReady bool
+	// NotReadySince is when the Ready condition last changed, if it is not true. It is zero if that time is unknown.
+	NotReadySince time.Time
+	// KubeletVersion is the running kubelet version, with the leading v.
+	KubeletVersion string
+	// Addresses are the addresses that the kubelet reports, sorted and without duplicates. They are only used for the status.
+	Addresses []string
+	// Cordoned is true if the Node is unschedulable. OwnCordon is true if the provider cordoned it for this machine; see Cluster.OwnsCordon.
+	Cordoned, OwnCordon bool
+	// CordonedAt is when the Node was cordoned, or zero if that is unknown.
+	CordonedAt time.Time
+	// ProceedAt is when a reboot stops waiting for the drain. It is zero if the reboot waits indefinitely.
+	ProceedAt time.Time
+	// Outdated is true if the Node lacks desired labels or taints, or has provider-managed ones that are no longer desired.
+	Outdated bool
+	// AwaitsImage is true if the Node has the taint that keeps workloads away until the machine runs the desired Talos image.
+	AwaitsImage bool
+	// Evictable is the sorted list of pods that a drain must still evict, as namespace/name.
+	Evictable []string
+	// TerminatedBy is when the last grace period of these pods ends. It is zero unless all of them are terminating.
+	TerminatedBy time.Time
+	// Attached is the sorted list of volumes that are still attached to the Node.
+	Attached []string
+}
