@@ -13,6 +13,16 @@ const (
 	EvenControlPlaneCount = "EvenControlPlaneCount"
 )
 
+// `SelfManaged` reasons (TalosCluster and topology).
+const (
+	// ProviderInside means that the provider runs in the cluster that it manages.
+	ProviderInside = "ProviderInside"
+	// PKINotSaved means that the provider runs in the cluster that it manages, and that the PKI may have no copy outside of it.
+	PKINotSaved = "PKINotSaved"
+	// ProviderOutside means that the cluster was self-managed, and now has a separate management cluster.
+	ProviderOutside = "ProviderOutside"
+)
+
 // EtcdHealthy reasons (TalosCluster).
 const (
 	// EtcdAllHealthy means that every member is a started, healthy voter without alarms.

@@ -110,6 +110,11 @@ const (
 	VolumesUnknown = "VolumesUnknown"
 	// DuplicateMachine means that two TalosMachines refer to the same machine.
 	DuplicateMachine = "DuplicateMachine"
+	// SelfManaged means that the action would stop the provider halfway, because it runs in this cluster. It is also a reason of
+	// DeletionProtected.
+	SelfManaged = "SelfManaged"
+	// LastProviderNode means that no other Node of a self-managed cluster could run the provider.
+	LastProviderNode = "LastProviderNode"
 )
 
 // Refusals returns every reason that a guard can refuse with, including IdentityMismatch.
@@ -132,6 +137,8 @@ func Refusals() []string {
 		UnknownIdentity,
 		DuplicateMachine,
 		IdentityMismatch,
+		SelfManaged,
+		LastProviderNode,
 		VolumeNotListed,
 		VolumeNotFound,
 		VolumesUnknown,

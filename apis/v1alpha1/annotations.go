@@ -87,6 +87,10 @@ const (
 	// clients that use an earlier endpoint stay valid.
 	AnnotationEndpoints = Group + "/endpoints"
 
+	// AnnotationSavedPKI on the PKI Secret is the SHA-256 digest of the secrets.yaml that you have stored outside of a self-managed
+	// cluster. The warning `PKINotSaved` ends when it matches the Secret.
+	AnnotationSavedPKI = Group + "/saved-pki"
+
 	// AnnotationDeferredUpgrade on the PKI Secret holds the Talos version and schematic that the spec had when the provider was upgraded
 	// from its first release, which did not upgrade Talos. No machine is upgraded to that build until you remove the annotation.
 	AnnotationDeferredUpgrade = Group + "/deferred-upgrade"

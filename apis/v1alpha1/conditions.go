@@ -16,6 +16,9 @@ const (
 	// TypeRolledOut on a TalosCluster is True while every machine runs the desired configuration and versions.
 	TypeRolledOut xpv2.ConditionType = "RolledOut"
 
+	// TypeSelfManaged on a TalosCluster is True if the cluster is also the management cluster. Other clusters do not have this condition.
+	TypeSelfManaged xpv2.ConditionType = "SelfManaged"
+
 	// TypeReachable on a TalosMachine reports whether its Talos API responds with the expected identity.
 	TypeReachable xpv2.ConditionType = "Reachable"
 

@@ -180,6 +180,10 @@ type TalosClusterObservation struct {
 	// +optional
 	ClusterID string `json:"clusterID,omitempty"`
 
+	// SelfManaged is true if this cluster is also the management cluster. The provider then refuses actions that would stop it halfway.
+	// +optional
+	SelfManaged bool `json:"selfManaged,omitempty"`
+
 	// BeganWith is the Talos version that the cluster was created with. Machine configurations keep the format of that version, and patches
 	// must match it. It is unset if the desired Talos version uses the same format.
 	// +optional

@@ -7,10 +7,10 @@ import (
 )
 
 // TearingDown reports whether the cluster is being torn down: its object is being deleted, it has AnnotationAllowDelete, and its
-// management policies allow deletion. The quorum guards are skipped only in this state.
+// management policies allow deletion. The quorum guards are skipped only in this state. A self-managed cluster is never torn down.
 func (c *TalosCluster) TearingDown() bool {
 	return c.GetDeletionTimestamp() != nil && c.GetAnnotations()[AnnotationAllowDelete] == "true" &&
-		allowsDelete(c.GetManagementPolicies())
+		allowsDelete(c.GetManagementPolicies()) && !c.Status.AtProvider.SelfManaged
 }
 
 // MayDelete reports whether the management policies allow a teardown when the TalosCluster is deleted.

@@ -57,6 +57,10 @@ func newProvider(ctx context.Context, f *options, log logging.Logger, failed con
 	if err != nil {
 		return nil, fmt.Errorf("cannot load the kubeconfig of the management cluster: %w", err)
 	}
+	managementCA, err := readCA(cfg)
+	if err != nil {
+		return nil, err
+	}
 	watched, err := shardOf(f)
 	if err != nil {
 		return nil, err
@@ -69,7 +73,7 @@ func newProvider(ctx context.Context, f *options, log logging.Logger, failed con
 	if err != nil {
 		return nil, err
 	}
-	options.Shard = watched
+	options.Shard, options.ManagementCA = watched, managementCA
 	if err := setupControllers(ctx, mgr, options, failed); err != nil {
 		options.Pool.Close()
 		return nil, err
@@ -126,6 +130,15 @@ func restConfig(f *options) (*rest.Config, error) {
 	// The API server is nearby, and compressing a list of thousands of objects takes longer than building it.
 	cfg.DisableCompression = true
 	return cfg, nil
+}
+
+// readCA returns the certificates that verify the API server. A pod has them in a file, and a kubeconfig may embed them.
+func readCA(cfg *rest.Config) ([]byte, error) {
+	loaded := rest.CopyConfig(cfg) // The clients keep the file names, so that they can read renewed certificates.
+	if err := rest.LoadTLSFiles(loaded); err != nil {
+		return nil, fmt.Errorf("cannot read the certificates for the management cluster: %w", err)
+	}
+	return loaded.CAData, nil
 }
 
 func newManager(cfg *rest.Config, f *options, watched shard.Shard) (ctrl.Manager, error) {

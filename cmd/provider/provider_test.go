@@ -233,3 +233,16 @@ func answers(url, text string) error {
 	}
 	return nil
 }
+
+func TestReadCA(t *testing.T) {
+	const want = "certificates"
+	file := filepath.Join(t.TempDir(), "ca.crt")
+	if err := os.WriteFile(file, []byte(want), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for name, tls := range map[string]rest.TLSClientConfig{"Pod": {CAFile: file}, "Kubeconfig": {CAData: []byte(want)}} {
+		if got, err := readCA(&rest.Config{TLSClientConfig: tls}); err != nil || string(got) != want {
+			t.Errorf("%s: got %q and the error %v, want %q", name, got, err, want)
+		}
+	}
+}

@@ -142,6 +142,11 @@ func (r nodeReader) nodeFacts(n *corev1.Node, object *v1alpha1.TalosMachine) fac
 		OwnCordon:      r.signs(facts.MachineID(object.GetUID()), n.GetAnnotations()[v1alpha1.AnnotationCordonedBy]),
 	}
 	_, f.Outdated = spec.Node(object, n)
+	for _, t := range n.Spec.Taints {
+		if t.Effect != corev1.TaintEffectPreferNoSchedule {
+			f.Taints = append(f.Taints, t.ToString())
+		}
+	}
 	for _, a := range n.Status.Addresses {
 		f.Addresses = append(f.Addresses, a.Address)
 	}

@@ -197,7 +197,7 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 		f.FailedChanges = o.failed
 		f.Generation, f.Revision = o.cluster.GetGeneration(), spec.Revision(o.cluster)
 		f.DesiredCount = facts.Of(o.cluster.Spec.ForProvider.ControlPlane.Count)
-		f.Teardown = o.cluster.TearingDown()
+		f.Teardown, f.SelfManaged = o.cluster.TearingDown(), o.cluster.Status.AtProvider.SelfManaged
 		f.Bootstrapped = strings.ToLower(o.cluster.GetAnnotations()[v1alpha1.AnnotationBootstrapped])
 		f.Restored = o.cluster.GetAnnotations()[v1alpha1.AnnotationRestored]
 		f.RestoredAt, f.LostMembers = lastRestore(o.cluster)

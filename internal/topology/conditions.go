@@ -37,6 +37,11 @@ func Conditions(in *Input, p Plan) []*fnv1.Condition {
 	if len(in.Groups) > 0 || len(p.VMs) > 0 || in.ReportsVMs {
 		all = append(all, vmsReady(in, p))
 	}
+	if c := in.Cluster.SelfManaged; c.True() {
+		all = append(all, newCondition(topology.TypeSelfManaged, fnv1.Status_STATUS_CONDITION_TRUE, c.Reason, c.Message))
+	} else if c.False() {
+		all = append(all, newCondition(topology.TypeSelfManaged, fnv1.Status_STATUS_CONDITION_FALSE, c.Reason, c.Message))
+	}
 
 	return all
 }
@@ -245,7 +250,7 @@ func deletionProtected(in *Input, p Plan) *fnv1.Condition {
 			"Deleting the topology would destroy the VMs of these orphaned machines: "+planner.JoinTruncated(p.Endangered)+". Only a VM with "+
 				"spec.managementPolicies can be kept. To tear down the cluster, add Delete to spec.managementPolicies of each TalosMachine")
 	}
-	if in.Owner.AllowDelete {
+	if in.Owner.AllowDelete && !in.Cluster.RefusesTeardown {
 		return newCondition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonAllowed,
 			"Deleting the topology tears down the cluster and wipes its machines. Remove the annotation "+v1alpha1.AnnotationAllowDelete+" "+
 				"to protect it again")
@@ -259,6 +264,9 @@ func deletionProtected(in *Input, p Plan) *fnv1.Condition {
 			return newCondition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonProtecting, "The Usage "+
 				"that protects the topology is not ready yet")
 		}
+	}
+	if in.Cluster.RefusesTeardown {
+		return newCondition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_TRUE, reasons.SelfManaged, teardownRefusal(in).Error())
 	}
 	return newCondition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonProtected,
 		"To tear down the cluster, annotate this resource with "+v1alpha1.AnnotationAllowDelete+": \"true\" and delete it")

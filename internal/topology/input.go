@@ -99,6 +99,9 @@ type Cluster struct {
 	Connection map[string][]byte
 	// Behind is true if the TalosCluster counts machines that are not known to run its spec.
 	Behind bool
+	// RefusesTeardown is true if the cluster runs the provider, and deleting the TalosCluster would tear it down.
+	RefusesTeardown bool
+	SelfManaged     planner.Condition
 	// Orphaned is true if deleting the TalosCluster leaves the cluster running.
 	Orphaned bool
 	// Object is nil if the TalosCluster does not exist.

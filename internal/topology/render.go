@@ -17,6 +17,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
@@ -198,7 +199,7 @@ func connectionDetails(in *Input) map[string][]byte {
 // topology immediately and leaves its composed resources to the garbage collector. Without a Usage, a refused teardown would leave a
 // running cluster without its topology.
 func renderUsages(in *Input, p Plan) map[string]object {
-	if in.Owner.AllowDelete && len(p.Endangered) == 0 {
+	if in.Owner.AllowDelete && len(p.Endangered) == 0 && !in.Cluster.RefusesTeardown {
 		return map[string]object{}
 	}
 	o := in.Owner
@@ -232,6 +233,9 @@ func newUsage(in *Input, name, apiVersion, kind string) *protection.Usage {
 }
 
 func guardReason(in *Input, kind, name string) string {
+	if in.Cluster.RefusesTeardown {
+		return teardownRefusal(in).Error()
+	}
 	if in.Owner.AllowDelete {
 		return fmt.Sprintf("The deletion would destroy the VMs of orphaned machines. The DeletionProtected condition of the %s %s names them",
 			kind, name)
@@ -272,4 +276,8 @@ func withoutEmpty(m map[string]any) map[string]any {
 		}
 	}
 	return m
+}
+
+func teardownRefusal(in *Input) *guard.Refusal {
+	return guard.SelfManaged(in.Owner.Base(), "a teardown", guard.HandOverAdvice)
 }

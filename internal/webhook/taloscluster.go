@@ -47,9 +47,8 @@ func (*clusterValidator) ValidateDelete(_ context.Context, c *v1alpha1.TalosClus
 	if c.GetDeletionTimestamp() != nil || !c.MayDelete() {
 		return nil, nil
 	}
-	if r := deleteguard.CheckDelete(
-		v1alpha1.TalosClusterKind, c.GetName(), c.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true",
-	); r != nil {
+	allowed := c.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true"
+	if r := deleteguard.CheckDeleteCluster(c.GetName(), allowed, c.Status.AtProvider.SelfManaged); r != nil {
 		return nil, refusalError(r)
 	}
 	return nil, nil

@@ -454,7 +454,8 @@ spec:
                       acceptDowntime:
                         description: |-
                           AcceptDowntime allows the provider to reboot the only control plane node of a cluster for a change, or to upgrade it to a new
-                          Kubernetes minor version. The Kubernetes API is unavailable during that time. Default: false.
+                          Kubernetes minor version. The Kubernetes API is unavailable during that time. In a self-managed cluster, it also allows a reboot of
+                          the last Node that can run the provider, without a drain. Default: false.
                         type: boolean
                       checks:
                         description: |-
@@ -1029,6 +1030,11 @@ spec:
                     - progress
                     - updated
                     type: object
+                  selfManaged:
+                    description: SelfManaged is true if this cluster is also the management
+                      cluster. The provider then refuses actions that would stop it
+                      halfway.
+                    type: boolean
                   snapshot:
                     description: Snapshot describes the latest stored etcd snapshot.
                     properties:

@@ -17,6 +17,8 @@ const (
 	// TypeVMsReady reports whether every VM from a TalosMachineClass exists, is running and matches its template. Only a topology that
 	// uses a class has this condition. status.vms has the state of each VM.
 	TypeVMsReady = "VMsReady"
+	// TypeSelfManaged mirrors the condition of the composed TalosCluster, if that has one.
+	TypeSelfManaged = "SelfManaged"
 	// TypeRemoval reports which machine in spec.removals is being removed, or why no removal can start.
 	TypeRemoval = "Removal"
 	// TypeDeletionProtected reports whether the topology is protected from deletion. The message explains how to allow the deletion.

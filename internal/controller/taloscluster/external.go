@@ -48,6 +48,9 @@ type external struct {
 	record   event.Recorder
 	hints    *requeue.Hints
 
+	// managementCA has the PEM certificates that verify the API server of the management cluster.
+	managementCA []byte
+
 	// access holds the clients of the cluster. It is nil while the cluster has no PKI or is being deleted.
 	access wiring.Clients
 
@@ -65,6 +68,9 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	p, err := e.pkiStore.get(ctx, c)
 	if err != nil {
 		return managed.ExternalObservation{}, err
+	}
+	if p != nil {
+		e.observeSelfManagement(c, p)
 	}
 	if meta.WasDeleted(c) {
 		return e.observeTeardown(ctx, c, p)

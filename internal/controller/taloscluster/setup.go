@@ -41,6 +41,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		with: external{
 			kube: hinted.GetClient(), uncached: mgr.GetAPIReader(), pkiStore: &pkiStore{kube: mgr.GetClient(), uncached: mgr.GetAPIReader()},
 			survey: d.Survey, cache: d.Survey.Cache(), locks: d.Locks, runner: engine.Runner, clock: o.Clock, record: record, hints: hints,
+			managementCA: o.ManagementCA,
 		},
 	}
 	o.Shard.OnRelease(func(of client.Object) bool {

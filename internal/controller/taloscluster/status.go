@@ -160,8 +160,11 @@ var progressReasons = []xpv2.ConditionReason{
 	reasons.AwaitingControlPlanes, reasons.Bootstrapping, reasons.EtcdNotBootstrapped, reasons.MemberJoining, reasons.RollingOut,
 }
 
-// eventType returns Warning for a condition that is not true, unless the condition reports progress.
+// eventType returns Warning for a condition that is not true, unless the condition reports progress. An unsaved PKI is also a warning.
 func eventType(c xpv2.Condition) event.Type {
+	if c.Reason == reasons.PKINotSaved {
+		return event.TypeWarning
+	}
 	if c.Status == corev1.ConditionTrue || c.Type == v1alpha1.TypeTransitioning || slices.Contains(progressReasons, c.Reason) {
 		return event.TypeNormal
 	}

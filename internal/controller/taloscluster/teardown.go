@@ -56,7 +56,7 @@ func remainingMachines(f facts.Cluster) []facts.Machine {
 // Delete advances the teardown of a cluster. It deletes the PKI once no machine needs it.
 func (e *external) Delete(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalDelete, error) {
 	allowed := c.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true"
-	if refusal := deleteguard.CheckDelete(v1alpha1.TalosClusterKind, c.GetName(), allowed); refusal != nil {
+	if refusal := deleteguard.CheckDeleteCluster(c.GetName(), allowed, c.Status.AtProvider.SelfManaged); refusal != nil {
 		e.hints.Set(name(c))
 		e.markRemoval(c, "", corev1.ConditionFalse, xpv2.ConditionReason(refusal.Reason), refusal.Error())
 		return managed.ExternalDelete{}, refusal

@@ -38,6 +38,8 @@ type Options struct {
 	Shard shard.Shard
 	// Pool holds the connections to machines. Its creator closes it after the manager has stopped.
 	Pool *talos.Pool
+	// ManagementCA has the PEM certificates that verify the API server of the management cluster. They identify a self-managed cluster.
+	ManagementCA []byte
 }
 
 // Dependencies are built once for each manager, so that all controllers use the same caches and locks.

@@ -281,7 +281,11 @@ func (h change) checkGuards() step.Decision {
 	if h.c.IsUpgrade() || h.c.Drain || h.c.isIrreversible() {
 		check = guard.Reboot
 	}
-	if refusal := check(h.Cluster, h.Machine.ID); refusal != nil {
+	refusal := check(h.Cluster, h.Machine.ID)
+	if h.c.Drain { // Only a reboot can replace the drain.
+		refusal = cmp.Or(guard.ProviderNode(h.Cluster, h.Machine.ID), refusal)
+	}
+	if refusal != nil {
 		return step.Refuse{Refusal: refusal}
 	}
 	return nil

@@ -22,6 +22,15 @@ func CheckDelete(kind, name string, allowed bool) *guard.Refusal {
 		"Deletion of %s %q is not allowed", kind, name).CoveringPolicies()
 }
 
+// CheckDeleteCluster is CheckDelete for a TalosCluster. It refuses the teardown of a cluster that runs the provider.
+func CheckDeleteCluster(name string, allowed, isSelfManaged bool) *guard.Refusal {
+	if isSelfManaged {
+		return guard.SelfManaged(name, "a teardown", guard.HandOverAdvice+". To delete only the object and leave all machines unchanged, "+
+			"remove Delete from spec.managementPolicies of the TalosCluster").CoveringPolicies()
+	}
+	return CheckDelete("TalosCluster", name, allowed)
+}
+
 // CheckDeleteMachine is CheckDelete for a TalosMachine. It does not suggest orphaning a machine that would then be destroyed.
 func CheckDeleteMachine(m facts.Machine) *guard.Refusal {
 	if m.AllowDelete || m.CanOrphan() {
@@ -126,10 +135,11 @@ func checkObjects(f facts.Cluster, t facts.MachineID, hasNoVote func(facts.Machi
 	return CheckControlPlaneCount(n, declared)
 }
 
-// CheckRemoval runs all checks that precede a removal: machine identity, API objects, etcd state, and cordons of other control planes. It
-// can be called under the lock or to preview a removal. During a cluster teardown, it checks only the identity.
+// CheckRemoval runs all checks that precede a removal: machine identity, API objects, etcd state, cordons of other control planes, and a
+// Node for the provider. It can be called under the lock or to preview a removal.
+// During a cluster teardown, it checks only the identity.
 func CheckRemoval(f facts.Cluster, t facts.MachineID) *guard.Refusal {
-	chain := []func(facts.Cluster, facts.MachineID) *guard.Refusal{guard.Identity, CheckObjects, guard.Leave, guard.Cordons}
+	chain := []func(facts.Cluster, facts.MachineID) *guard.Refusal{guard.Identity, CheckObjects, guard.Leave, guard.Cordons, guard.ProviderNode}
 	if f.Teardown {
 		chain = chain[:1]
 	}

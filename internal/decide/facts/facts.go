@@ -46,6 +46,9 @@ type Cluster struct {
 	// Teardown is true while the TalosCluster is being deleted with permission, which tears down the whole cluster.
 	Teardown bool
 
+	// SelfManaged is true if this cluster is also the management cluster, so that the provider runs on one of its Nodes.
+	SelfManaged bool
+
 	// Bootstrapped is the SMBIOS UUID of the machine that was recorded as the target of Bootstrap, or empty.
 	Bootstrapped string
 	// Restored is the snapshot from which etcd was last restored, or empty.
@@ -113,7 +116,8 @@ type RolloutPolicy struct {
 	TalosBlocked string
 	// MaxConcurrent is the number of workers that may be updated at the same time.
 	MaxConcurrent int
-	// AcceptDowntime allows a reboot or a Kubernetes minor version upgrade of the only control plane.
+	// AcceptDowntime allows a reboot or a Kubernetes minor version upgrade of the only control plane, and a reboot of the last
+	// Node that can run the provider.
 	AcceptDowntime bool
 	// WorkersFirst is true if every worker must have the desired configuration before a control plane is changed.
 	WorkersFirst bool

@@ -24,6 +24,8 @@ type Node struct {
 	CordonedAt time.Time
 	// ProceedAt is when a reboot stops waiting for the drain. It is zero if the reboot waits indefinitely.
 	ProceedAt time.Time
+	// Taints are the taints that keep new pods away, as key=value:effect.
+	Taints []string
 	// Outdated is true if the Node lacks desired labels or taints, or has provider-managed ones that are no longer desired.
 	Outdated bool
 	// AwaitsImage is true if the Node has the taint that keeps workloads away until the machine runs the desired Talos image.

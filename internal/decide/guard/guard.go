@@ -13,8 +13,16 @@ func Leave(f facts.Cluster, t facts.MachineID) *Refusal { return runChecks(f, t,
 
 // Reboot runs all checks that precede a reboot. It verifies the machine identity, that etcd keeps quorum while the member is down, and
 // that no other control plane is out of service. The member still counts as a voter during the reboot. The only control plane may be
-// rebooted if the user accepts downtime.
+// rebooted if the user accepts downtime. So may the last Node that can run the provider.
 func Reboot(f facts.Cluster, t facts.MachineID) *Refusal {
+	if r := outage(f, t); r != nil {
+		return r
+	}
+	return providerRestart(f, t)
+}
+
+// outage runs the checks for a machine whose services stop temporarily.
+func outage(f facts.Cluster, t facts.MachineID) *Refusal {
 	if r := Identity(f, t); r != nil || (isOnlyControlPlane(f, t) && (f.Rollout.AcceptDowntime || hasNoWorkloads(f))) {
 		return r
 	}
@@ -36,14 +44,14 @@ func Defragment(f facts.Cluster, t facts.MachineID) *Refusal {
 	return runChecks(f, t, true, defragmentChecks)
 }
 
-// Change runs all checks that precede a configuration change on a running machine. They are the same as for a reboot, because a change
+// Change runs all checks that precede a configuration change on a running machine. They are the etcd checks of a reboot, because a change
 // can restart or break services. For the only control plane, it checks just the identity: there is no redundancy to protect, and a user
 // must be able to fix a broken configuration.
 func Change(f facts.Cluster, t facts.MachineID) *Refusal {
 	if isOnlyControlPlane(f, t) {
 		return Identity(f, t)
 	}
-	r := Reboot(f, t)
+	r := outage(f, t)
 	if r != nil && (r.Reason == reasons.NoLeader || r.Reason == reasons.UnknownMembers) {
 		r.NextStep += ". If an invalid configuration prevents the control planes from running, correct it on each of them: talosctl edit " +
 			"machineconfig"

@@ -117,7 +117,7 @@ func Validate(f facts.Cluster, o Operation, others []facts.Operation) *guard.Ref
 // IsPermanent reports whether a refusal can never be resolved, so that the user must create a new operation.
 func IsPermanent(r *guard.Refusal) bool {
 	return r != nil && slices.Contains([]reasons.Reason{
-		reasons.NoTargets, reasons.RemoveInstead, reasons.NotOffered, reasons.NotAcknowledged,
+		reasons.NoTargets, reasons.RemoveInstead, reasons.NotOffered, reasons.NotAcknowledged, reasons.SelfManaged,
 	}, r.Reason)
 }
 
@@ -136,16 +136,21 @@ func (o Operation) Access() facts.Access {
 
 // checkTarget refuses a target that the operation must not change. The machine in progress is checked again before each step.
 func (o Operation) checkTarget(f facts.Cluster, t facts.MachineID) *guard.Refusal {
-	if r := o.checkResetRole(f, t); r != nil || o.Down == "" || o.Turns[t].Done {
+	if r := o.checkRole(f, t); r != nil || o.Down == "" || o.Turns[t].Done {
 		return r
 	}
 	m, _ := f.Machine(t)
 	return guard.Policy(m, o.Access())
 }
 
-// checkResetRole refuses to reset a control plane, because etcd would be missing a voter indefinitely.
-func (o Operation) checkResetRole(f facts.Cluster, t facts.MachineID) *guard.Refusal {
-	if m, _ := f.Machine(t); o.Down == step.Reset && m.Role == facts.ControlPlane {
+// checkRole refuses to reset a control plane, because etcd would be missing a voter indefinitely. It also refuses to shut down the only
+// API server that stores the operation.
+func (o Operation) checkRole(f facts.Cluster, t facts.MachineID) *guard.Refusal {
+	m, _ := f.Machine(t)
+	if o.Down == step.Shutdown && f.SelfManaged && m.IsApprovedControlPlane() && f.ApprovedControlPlanes() == 1 {
+		return guard.SelfManaged(f.Name, "a shutdown of its only control plane", "Run talosctl shutdown instead")
+	}
+	if o.Down == step.Reset && m.Role == facts.ControlPlane {
 		return guard.Refuse(reasons.RemoveInstead,
 			"Remove the machine instead: approve a replacement first, and delete the old TalosMachine when the replacement is an etcd voter",
 			"Cannot reset %s: it is a control plane", m.Name)
@@ -155,7 +160,7 @@ func (o Operation) checkResetRole(f facts.Cluster, t facts.MachineID) *guard.Ref
 
 // runGuards runs the guards that must pass before a machine is taken out of service.
 func (o Operation) runGuards(f facts.Cluster, t facts.MachineID) *guard.Refusal {
-	if r := o.checkResetRole(f, t); r != nil {
+	if r := o.checkRole(f, t); r != nil {
 		return r
 	}
 	switch o.Down {
@@ -167,7 +172,9 @@ func (o Operation) runGuards(f facts.Cluster, t facts.MachineID) *guard.Refusal 
 		return cmp.Or(checkNextBoot(f, t), o.checkRollback(f, t))
 	case step.Reset:
 		m, _ := f.Machine(t)
-		return cmp.Or(guard.Reboot(f, t), volume.CheckReset(m))
+		return cmp.Or(guard.ProviderNode(f, t), guard.Reboot(f, t), volume.CheckReset(m))
+	case step.Shutdown:
+		return cmp.Or(checkNextBoot(f, t), guard.ProviderNode(f, t), guard.Reboot(f, t))
 	default:
 		return cmp.Or(checkNextBoot(f, t), guard.Reboot(f, t))
 	}

@@ -39,11 +39,14 @@ type Reboot struct {
 }
 
 // Start drains and reboots the machine. It skips the drain if etcd is unhealthy on the only control plane, because the Kubernetes API is
-// then unavailable and the reboot may restore it.
+// then unavailable and the reboot may restore it. It also skips the drain of the last Node that can run the provider.
 func (r Reboot) Start() step.Decision {
 	if r.Cluster.ApprovedControlPlanes() == 1 && r.Machine.IsApprovedControlPlane() && r.Cluster.Rollout.AcceptDowntime &&
 		!r.Machine.Node.IsKnown() && etcd.IsUnhealthy(r.Cluster, r.Machine) {
 		return step.First(r.WaitUntilStable, r.checkGuards, r.reboot)
+	}
+	if guard.SkipsDrain(r.Cluster, r.Machine.ID) {
+		return step.First(r.WaitUntilStable, r.checkGuards, r.uncordonForProvider, r.transferLeadership, r.reboot)
 	}
 	return step.First(r.WaitUntilStable, r.checkGuards, r.WaitForNode, r.Cordon, r.drain, r.transferLeadership, r.reboot)
 }
@@ -84,6 +87,14 @@ func (r Reboot) WaitUntilStable() step.Decision {
 func (r Reboot) checkGuards() step.Decision {
 	if refusal := guard.Reboot(r.Cluster, r.Machine.ID); refusal != nil {
 		return step.Refuse{Refusal: refusal}
+	}
+	return nil
+}
+
+// uncordonForProvider reverts a cordon from when another Node could still run the provider.
+func (r Reboot) uncordonForProvider() step.Decision {
+	if node, _ := r.Machine.Node.Get(); node.OwnCordon {
+		return r.Act(step.Uncordon, "No other Node can run the provider. Uncordoning Node %s before its reboot", node.Name)
 	}
 	return nil
 }

@@ -226,7 +226,7 @@ func (r removal) checkGuards() step.Decision {
 	if !r.Reachable && !removable && !needsNoWipe {
 		return r.waitUnreachable()
 	}
-	for _, check := range []func(facts.Cluster, facts.MachineID) *guard.Refusal{guard.Leave, guard.Cordons} {
+	for _, check := range []func(facts.Cluster, facts.MachineID) *guard.Refusal{guard.Leave, guard.Cordons, guard.ProviderNode} {
 		if refusal := check(r.Cluster, r.Machine.ID); refusal != nil {
 			return refuse(refusal)
 		}

@@ -128,6 +128,9 @@ func (r Restore) controlPlanes(f facts.Cluster) []facts.Machine {
 
 // Validate returns a refusal if the restore cannot start, or nil.
 func Validate(f facts.Cluster, r Restore) *guard.Refusal {
+	if f.SelfManaged {
+		return guard.SelfManaged(f.Name, "a restore of the etcd that stores this operation", guard.HandOverAdvice)
+	}
 	if !r.Acknowledged {
 		return guard.Refuse(reasons.NotAcknowledged,
 			"Read status.atProvider.clusterID of the TalosCluster. If this is the intended cluster, create a new operation with that ID",

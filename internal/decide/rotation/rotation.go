@@ -70,6 +70,8 @@ func Validate(f facts.Cluster, r Rotation, others []facts.Operation) *guard.Refu
 	case r.Of == Etcd:
 		return guard.Refuse(reasons.NotOffered, "Create a new cluster if you need a different etcd CA",
 			"Talos does not support rotating the etcd CA")
+	case f.SelfManaged && r.Of == "Kubernetes":
+		return guard.SelfManaged(f.Name, "a rotation of the Kubernetes CA", guard.HandOverAdvice)
 	case r.UserCredentials && r.Of == "Talos":
 		return guard.Refuse(
 			reasons.CredentialsGiven,

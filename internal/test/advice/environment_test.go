@@ -114,6 +114,8 @@ type world struct {
 	background *act.Background
 	// others are what else runs in the process.
 	others []manager.Runnable
+	// managementCA is the CA of the management cluster, as the provider reads it when it starts.
+	managementCA []byte
 	// isClusterStalled skips the reconciles of the TalosCluster.
 	isClusterStalled bool
 
@@ -248,7 +250,7 @@ func (w *world) start() {
 	w.others = nil
 	d := &desk{Manager: xpfake.Manager{Client: w.Client, Scheme: w.Scheme()}, w: w, server: crwebhook.NewServer(crwebhook.Options{})}
 	o := product.Options(w.t, time.Minute)
-	o.Clock = w.clock
+	o.Clock, o.ManagementCA = w.clock, w.managementCA
 	in := entrance{w: w, connect: connect.New(w.Client, o.Pool, w.clock)}
 	in.survey = survey.NewWith(w.Client, surveys(in), w.clock)
 	w.must(controller.SetupWith(d, o, controller.NewDependencies(d, o, in.connect, in.survey, in.machines)))

@@ -248,6 +248,7 @@ var commands = []string{
 	"keep that",
 	"list",
 	"lower",
+	"move the cluster",
 	"omit",
 	"pin",
 	"power-cycle",

@@ -413,8 +413,8 @@ var layout = map[string]layer{
 	"apis/topology/v1alpha1": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/topology": {
 		imports: []string{
-			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/planner", "internal/machineclass",
-			"internal/schedule", "internal/talos/address", "internal/topology/roster",
+			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/guard", "internal/decide/planner",
+			"internal/machineclass", "internal/schedule", "internal/talos/address", "internal/topology/roster",
 		},
 		never: noReconcile,
 	},

@@ -2306,7 +2306,8 @@ spec:
                   acceptDowntime:
                     description: |-
                       AcceptDowntime allows the provider to reboot the only control plane node of a cluster for a change, or to upgrade it to a new
-                      Kubernetes minor version. The Kubernetes API is unavailable during that time. Default: false.
+                      Kubernetes minor version. The Kubernetes API is unavailable during that time. In a self-managed cluster, it also allows a reboot of
+                      the last Node that can run the provider, without a drain. Default: false.
                     type: boolean
                   checks:
                     description: |-
