@@ -36,11 +36,12 @@ func ProviderNode(f facts.Cluster, t facts.MachineID) *Refusal {
 }
 
 // SkipsDrain reports whether a machine restarts without a drain, because the provider must start on its Node again. The cordon of a
-// user would prevent that.
+// user would prevent that. An unknown Node does not prove that the drain is impossible.
 func SkipsDrain(f facts.Cluster, t facts.MachineID) bool {
 	m, _ := f.Machine(t)
-	node, known := m.Node.Get()
-	return f.Rollout.AcceptDowntime && known && (!node.Cordoned || node.OwnCordon) && ProviderNode(f, t) != nil
+	node, _ := m.Node.Get()
+	return f.Rollout.AcceptDowntime && (!node.Cordoned || node.OwnCordon) && ProviderNode(f, t) != nil &&
+		!slices.ContainsFunc(f.Machines, func(other facts.Machine) bool { return !other.Node.IsKnown() })
 }
 
 // providerRestart is ProviderNode for a machine that returns.

@@ -130,6 +130,7 @@ var proofs = []row{
 		"internal/decide/operation.machineRun.recordBoot",
 		"internal/decide/reboot.Reboot.Uncordon",
 		"internal/decide/reboot.Reboot.reboot",
+		"internal/decide/reboot.Reboot.uncordonForProvider",
 		"internal/decide/rejoin.candidate.install",
 		"internal/decide/rejoin.candidate.rejoinControlPlane",
 		"internal/decide/removal.removal.actIrreversibly",
