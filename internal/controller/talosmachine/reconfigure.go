@@ -38,7 +38,8 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 	}
 	if c.IsUpgrade() {
 		// The spec can change while the lock is held, so the schematic is always registered. An error must not stop a change in progress.
-		if err := e.registerSchematic(ctx, mg); err != nil && !e.observed.locked && !c.Last.IsOpen() {
+		version := e.cluster.DesiredVersions().Talos
+		if err := e.registerSchematic(ctx, mg, version); err != nil && !e.observed.locked && !c.Last.IsOpen() {
 			markError(mg, err)
 			return err
 		}

@@ -23,7 +23,7 @@ const maxRecordedSchematics = 64
 
 // registerSchematic makes sure that the Image Factory can build the installer of a machine that is specified by its customizations. An
 // outage of the factory's API does not block a schematic that the cluster has recorded.
-func (e *external) registerSchematic(ctx context.Context, mg *v1alpha1.TalosMachine) error {
+func (e *external) registerSchematic(ctx context.Context, mg *v1alpha1.TalosMachine, version string) error {
 	s, ok := spec.Schematic(e.cluster, mg)
 	if !ok {
 		return nil
@@ -32,7 +32,7 @@ func (e *external) registerSchematic(ctx context.Context, mg *v1alpha1.TalosMach
 	isRecorded := slices.Contains(recorded, entry)
 	url, err := connect.FactoryURL(ctx, e.reader, e.clients.ImageFactory())
 	if err == nil {
-		err = e.factory.Register(ctx, url, s, e.cluster.DesiredVersions().Talos, isRecorded)
+		err = e.factory.Register(ctx, url, s, version, isRecorded)
 	}
 	switch isOutage := errors.Is(err, imagefactory.ErrUnavailable); {
 	case isRecorded && (err == nil || isOutage):

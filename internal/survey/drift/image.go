@@ -43,6 +43,15 @@ func (s Subject) installed() upgrade.Installed {
 	}
 }
 
+// JoinVersion returns the Talos version of the installer in a first configuration.
+func (s Subject) JoinVersion() string {
+	version := upgrade.ForJoin(s.installer().Version, s.Cluster.Status.AtProvider.Versions.Talos)
+	if m := s.installed(); m.IsControlPlane && !s.isInstalled() {
+		return upgrade.ForNewMember(version, m.Version, s.Voters)
+	}
+	return version
+}
+
 // JoinsWithTaint reports whether a machine in maintenance mode must get no workloads until its upgrade.
 func (s Subject) JoinsWithTaint() bool {
 	return s.isInstalled() && s.talosBuild().IsDue() && s.installed().TakesTaint()

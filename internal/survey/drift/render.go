@@ -36,6 +36,8 @@ type Subject struct {
 	survey.Observation
 	// Members lists the Talos versions of the other control planes. Only FirstConfig needs it.
 	Members []string
+	// Voters is like Members, but only has the healthy etcd voters. Other machines may report the version of their boot medium.
+	Voters []string
 }
 
 // A RefusedError means that a valid configuration does not fit the boot medium or the hardware of a machine.
@@ -70,10 +72,7 @@ func (s Subject) input(ctx context.Context, version string, running []byte) (mac
 				"reports its image", s.Machine.GetName(), s.Image.Why())
 		}
 		cluster := s.Cluster.Status.AtProvider.Versions
-		desired.Version = upgrade.ForJoin(desired.Version, cluster.Talos)
-		if m := s.installed(); m.IsControlPlane && m.IsBootstrapped && !s.isInstalled() {
-			desired.Version = upgrade.ForNewMember(desired.Version, m.Version, m.Members)
-		}
+		desired.Version = s.JoinVersion()
 		in.KubernetesVersion = upgrade.ForJoin(in.KubernetesVersion, cluster.Kubernetes)
 		in.KubeletVersion = upgrade.KubeletForJoin(in.KubeletVersion, cluster.Kubernetes)
 		in.InstallImage, _ = installer.Select(desired, s.runningImage()) // FirstConfig checks the rendered image.

@@ -364,6 +364,21 @@ func TestNewControlPlaneDoesNotStartUpgrade(t *testing.T) {
 	}
 }
 
+func TestBootMediumOfWipedPeersIsNotInstalled(t *testing.T) {
+	w := newWorld(t)
+	names := []string{"cp-1", "cp-2", "cp-3"}
+	w.grown(3, names...)
+	for _, name := range names {
+		w.wipe(name)
+	}
+	w.talos("v1.14.1")
+	w.rejoinAsAsked("cp-1")
+	w.await("cp-1 is configured", func(w *world) bool { return w.box("cp-1").Active != nil })
+	if image := machineconfig.InstallImage(w.box("cp-1").Active); !strings.HasSuffix(image, ":v1.14.1") {
+		t.Errorf("cp-1 installs %s, want the desired version", image)
+	}
+}
+
 func TestRenameDrainsFirst(t *testing.T) {
 	w := newWorld(t)
 	w.grown(1, "cp-1", "w-1")
