@@ -3,6 +3,7 @@ package survey
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -43,14 +44,30 @@ const (
 // newCacheEntry indexes the given facts, which must be complete.
 func newCacheEntry(made time.Time, f facts.Cluster, a *clusterResponses, access Access) cacheEntry {
 	v := cacheEntry{builtAt: made, facts: f, responses: a, access: access, indexByID: make(map[facts.MachineID]int, len(f.Machines))}
+	hosts := hostCounts{}
 	for i := range f.Machines {
 		m := &f.Machines[i]
 		v.indexByID[m.ID] = i
-		if m.Role == facts.ControlPlane || m.Deleting || m.Record != nil || m.Config.Failed != "" || m.Config.PullFailed != "" {
+		if m.Role == facts.ControlPlane || m.Deleting || m.Record != nil || m.Config.Failed != "" || m.Config.PullFailed != "" ||
+			(f.SelfManaged && hosts.add(m)) {
 			v.relevant = append(v.relevant, i)
 		}
 	}
 	return v
+}
+
+// hostCounts counts the workers that can take pods, by their taints.
+type hostCounts map[string]int
+
+// add reports whether a machine is one of the first two with its taints. Each worker then finds another one that can run the provider.
+func (h hostCounts) add(m *facts.Machine) bool {
+	node, _ := m.Node.Get()
+	if !m.TakesPods() {
+		return false
+	}
+	key := strings.Join(node.Taints, " ")
+	h[key]++
+	return h[key] <= 2
 }
 
 // factsFor returns the facts filtered to one machine and the machines that affect other machines.

@@ -281,11 +281,7 @@ func (h change) checkGuards() step.Decision {
 	if h.c.IsUpgrade() || h.c.Drain || h.c.isIrreversible() {
 		check = guard.Reboot
 	}
-	refusal := check(h.Cluster, h.Machine.ID)
-	if h.c.Drain { // Only a reboot can replace the drain.
-		refusal = cmp.Or(guard.ProviderNode(h.Cluster, h.Machine.ID), refusal)
-	}
-	if refusal != nil {
+	if refusal := check(h.Cluster, h.Machine.ID); refusal != nil {
 		return step.Refuse{Refusal: refusal}
 	}
 	return nil
@@ -336,7 +332,7 @@ func (h change) try() step.Decision {
 // drainWithoutReboot drains a machine before a minor upgrade of its kubelet, which Kubernetes supports only on a drained Node, and
 // before a new hostname, which would leave its pods on the old Node.
 func (h change) drainWithoutReboot() step.Decision {
-	if !h.c.Drain {
+	if !h.c.Drain || guard.SkipsDrain(h.Cluster, h.Machine.ID) {
 		return nil
 	}
 	return step.First(h.startDrainTimer, h.retryPostponed, h.postpone, h.WaitForNode, h.Cordon, h.Drain)

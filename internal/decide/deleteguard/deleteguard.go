@@ -139,7 +139,13 @@ func checkObjects(f facts.Cluster, t facts.MachineID, hasNoVote func(facts.Machi
 // Node for the provider. It can be called under the lock or to preview a removal.
 // During a cluster teardown, it checks only the identity.
 func CheckRemoval(f facts.Cluster, t facts.MachineID) *guard.Refusal {
-	chain := []func(facts.Cluster, facts.MachineID) *guard.Refusal{guard.Identity, CheckObjects, guard.Leave, guard.Cordons, guard.ProviderNode}
+	chain := []func(facts.Cluster, facts.MachineID) *guard.Refusal{
+		guard.Identity,
+		CheckObjects,
+		guard.Leave,
+		guard.Cordons,
+		guard.ProviderNode,
+	}
 	if f.Teardown {
 		chain = chain[:1]
 	}

@@ -37,3 +37,9 @@ type Node struct {
 	// Attached is the sorted list of volumes that are still attached to the Node.
 	Attached []string
 }
+
+// TakesPods reports whether the Node of a machine is known to be Ready and schedulable, and its removal has not started.
+func (m Machine) TakesPods() bool {
+	node, _ := m.Node.Get()
+	return m.Record == nil && !m.Removed && node.Ready && !node.Cordoned
+}

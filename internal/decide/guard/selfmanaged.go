@@ -28,14 +28,14 @@ func ProviderNode(f facts.Cluster, t facts.MachineID) *Refusal {
 	case !known:
 		return Refuse(reasons.LastProviderNode, nodeRemediation(m),
 			"%s may be the only machine that can run the provider, and its Node state is unknown: %s", m.Name, m.Node.Why())
-	case !node.Exists, !node.Ready && m.RemoveUnreachable && m.Deleting, hasSubstitute(f, t, node):
+	case !node.Exists, !node.Ready && m.RemoveUnreachable && !m.Live.IsKnown(), hasSubstitute(f, t, node):
 		return nil
 	}
 	return Refuse(reasons.LastProviderNode, "Add a worker without taints, or uncordon or repair a Node",
 		"The provider runs in this cluster, and no other Node is ready to take its pod from %s", m.Name)
 }
 
-// SkipsDrain reports whether a machine restarts without a drain, because the provider must start on its Node again. The cordon of a
+// SkipsDrain reports whether a machine or its kubelet restarts without a drain, because the provider must start on its Node again. The cordon of a
 // user would prevent that. An unknown Node does not prove that the drain is impossible.
 func SkipsDrain(f facts.Cluster, t facts.MachineID) bool {
 	m, _ := f.Machine(t)
@@ -51,7 +51,7 @@ func providerRestart(f facts.Cluster, t facts.MachineID) *Refusal {
 	}
 	r := ProviderNode(f, t)
 	if m, _ := f.Machine(t); r != nil && m.Node.IsKnown() && !f.Rollout.AcceptDowntime {
-		r.NextStep += ". To reboot it without a drain, set spec.forProvider.rollout.acceptDowntime of the TalosCluster to true"
+		r.NextStep += ". To continue without a drain, set spec.forProvider.rollout.acceptDowntime of the TalosCluster to true"
 	}
 	return r
 }
@@ -65,7 +65,7 @@ func hasSubstitute(f facts.Cluster, t facts.MachineID, of facts.Node) bool {
 	for i := range f.Machines {
 		m := &f.Machines[i]
 		node, _ := m.Node.Get()
-		if m.ID != t && m.Record == nil && !m.Removed && node.Ready && !node.Cordoned && !slices.ContainsFunc(node.Taints, repels) {
+		if m.ID != t && m.TakesPods() && !slices.ContainsFunc(node.Taints, repels) {
 			return true
 		}
 	}

@@ -32,6 +32,7 @@ func TestUnknown(t *testing.T) {
 			"Change":         guarded(guard.Change),
 			"Teardown":       guarded(guard.Teardown),
 			"Cordons":        guarded(guard.Cordons),
+			"ProviderNode":   guarded(guard.ProviderNode),
 			"Rejoin":         guarded(guard.Rejoin),
 			"UnknownMachine": guarded(guard.UnknownMachine),
 			"CheckAdmission": guarded(deleteguard.CheckAdmission),

@@ -174,8 +174,11 @@ func (r *candidate) awaitOrder() step.Decision {
 }
 
 // mayOvertake reports whether another machine may wait indefinitely before it starts its change: for a hold, or for a rollout check that
-// may need the Node of this machine.
+// may need the Node of this machine. The last Node that can run the provider needs that Node too, even with a staged change.
 func (r *candidate) mayOvertake(o *facts.Machine) bool {
+	if r.Cluster.SelfManaged && r.isUnused() && !o.Config.Reverted && guard.ProviderNode(r.Cluster, o.ID) != nil {
+		return true
+	}
 	return !o.Config.Unverified && (len(o.Holds) > 0 || (r.Cluster.Rollout.UnmetCheck != "" && r.isUnused()))
 }
 

@@ -100,7 +100,9 @@ var selfManagedStories = []story{
 	},
 	{
 		name: "PKINotSaved", begin: selfManagedTopology, told: saysOf(topologyv1.TypeSelfManaged),
-		ends: func(w *world) bool { return w.cluster().GetCondition(v1alpha1.TypeSelfManaged).Reason == reasons.ProviderInside },
+		ends: func(w *world) bool {
+			return w.cluster().GetCondition(v1alpha1.TypeSelfManaged).Reason == reasons.ProviderInside
+		},
 		ways: []follow{{
 			words: "Save key secrets.yaml of Secret prod-talos-pki outside of the cluster, and set the annotation ichor.maesh.dev/saved-pki " +
 				"of the Secret to the SHA-256 digest of that file",
@@ -117,9 +119,13 @@ var selfManagedStories = []story{
 		told: removalOf("w-1"), ends: gone("w-1"), ways: anotherNode,
 	},
 	{
-		name: "LastProviderNodeReboot", begin: onLastWorker(func(w *world) { w.reboots("reboot") }),
-		told: saidBy("reboot"), ends: succeeded("reboot"),
-		ways: append([]follow{{words: "set spec.forProvider.rollout.acceptDowntime of the TalosCluster to true", do: acceptDowntime}}, anotherNode...),
+		name:  "LastProviderNodeReboot",
+		begin: onLastWorker(func(w *world) { w.reboots("reboot") }),
+		told:  saidBy("reboot"),
+		ends:  succeeded("reboot"),
+		ways: append(
+			[]follow{{words: "set spec.forProvider.rollout.acceptDowntime of the TalosCluster to true", do: acceptDowntime}},
+			anotherNode...),
 	},
 	{
 		name:  "SelfManagedRotation",
@@ -137,6 +143,30 @@ var selfManagedStories = []story{
 		told: refusal, ends: func(w *world) bool { return !w.get(&v1alpha1.TalosOperation{}, "off") },
 		ways: []follow{{words: "Run talosctl shutdown instead"}},
 	},
+}
+
+func TestTopologyRemovesLastWorkerAfterAnother(t *testing.T) {
+	w := newWorld(t)
+	selfManagedTopology(w)
+	w.editNode(w.box("cp-1").Hostname(), taintControlPlane)
+	w.removals("w-1")
+	w.await("the removal is refused", func(w *world) bool { return strings.Contains(saysOf(topologyv1.TypeRemoval)(w), "Add a worker") })
+	pool := &w.topology.Spec.Pools[0]
+	pool.Machines = append(pool.Machines, w.listed("w-2"))
+	w.await("w-1 is removed", func(w *world) bool { return w.box("w-1").Active == nil })
+}
+
+func TestNewWorkerOvertakesLastProviderNode(t *testing.T) {
+	w := newWorld(t)
+	onLastWorker(func(*world) {})(w)
+	w.talos("v1.13.11")
+	for _, name := range []string{"cp-1", "w-2"} {
+		w.annotate(name, meta.AnnotationKeyReconciliationPaused, "true")
+	}
+	installed := w.AddUnconfigured("w-3")
+	installed.SystemDisk = "/dev/sda"
+	w.declare(installed)
+	w.await("w-1 is upgraded", func(w *world) bool { return w.box("w-1").Talos == "v1.13.11" })
 }
 
 func TestOnlyNodeRebootsWithoutCordon(t *testing.T) {
