@@ -116,3 +116,22 @@ func TestAllowDeleteDoesNotOverrideQuorum(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckDeleteCluster(t *testing.T) {
+	for name, tc := range map[string]struct {
+		allowed, isSelfManaged bool
+		want                   reasons.Reason
+	}{
+		"Allowed":     {allowed: true},
+		"NotAllowed":  {want: reasons.NotAllowed},
+		"SelfManaged": {allowed: true, isSelfManaged: true, want: reasons.SelfManaged},
+	} {
+		var got reasons.Reason
+		if r := CheckDeleteCluster("prod", tc.allowed, tc.isSelfManaged); r != nil {
+			got = r.Reason
+		}
+		if got != tc.want {
+			t.Errorf("%s: got the reason %q, want %q", name, got, tc.want)
+		}
+	}
+}

@@ -35,8 +35,8 @@ func ProviderNode(f facts.Cluster, t facts.MachineID) *Refusal {
 		"The provider runs in this cluster, and no other Node is ready to take its pod from %s", m.Name)
 }
 
-// SkipsDrain reports whether a machine or its kubelet restarts without a drain, because the provider must start on its Node again. The cordon of a
-// user would prevent that. An unknown Node does not prove that the drain is impossible.
+// SkipsDrain reports whether a machine or its kubelet restarts without a drain, because the provider must start on its Node again.
+// The cordon of a user would prevent that. An unknown Node does not prove that the drain is impossible.
 func SkipsDrain(f facts.Cluster, t facts.MachineID) bool {
 	m, _ := f.Machine(t)
 	node, _ := m.Node.Get()
