@@ -89,15 +89,7 @@ func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine) (
 	if err := e.checkMayReceive(ctx, mg); err != nil {
 		return act.Install{}, err
 	}
-	subject := e.subject(mg)
-	for _, m := range f.APIServers() {
-		if m.ID != idOf(mg) && !m.Deleting && (m.Joined != "" || f.Bootstrapped == "") { // A new machine may report its boot medium.
-			subject.Members = append(subject.Members, m.LastVersion)
-		}
-		if !m.Config.Unreachable && isHealthyVoter(e.cluster, m.Name) {
-			subject.Voters = append(subject.Voters, m.LastVersion)
-		}
-	}
+	subject := e.subject(mg).WithPeers(f)
 	if err := e.registerSchematic(ctx, mg, subject.JoinVersion()); err != nil {
 		return act.Install{}, err
 	}
@@ -106,16 +98,6 @@ func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine) (
 		err = &conditionError{error: err, config: reasons.ConfigRejected}
 	}
 	return act.Install{UUID: cmp.Or(mg.PinnedUUID(), strings.ToLower(e.observed.Live.UUID)), Config: config}, err
-}
-
-// isHealthyVoter reports whether the status of a cluster lists a machine as a healthy etcd voter.
-func isHealthyVoter(c *v1alpha1.TalosCluster, machine string) bool {
-	for _, m := range c.Status.AtProvider.Etcd.Members {
-		if m.Machine == machine {
-			return !m.Learner && m.Healthy == "yes"
-		}
-	}
-	return false
 }
 
 // checkMayConfigure repeats the checks for a first configuration with uncached reads.

@@ -43,6 +43,30 @@ func (s Subject) installed() upgrade.Installed {
 	}
 }
 
+// WithPeers returns the subject with the versions of the other control planes, which a first configuration needs.
+func (s Subject) WithPeers(f facts.Cluster) Subject {
+	for _, m := range f.APIServers() {
+		// A new machine may report its boot medium.
+		if m.ID != facts.MachineID(s.Machine.GetUID()) && !m.Deleting && (m.Joined != "" || f.Bootstrapped == "") {
+			s.Members = append(s.Members, m.LastVersion)
+		}
+		if !m.Config.Unreachable && isHealthyVoter(s.Cluster, m.Name) {
+			s.Voters = append(s.Voters, m.LastVersion)
+		}
+	}
+	return s
+}
+
+// isHealthyVoter reports whether the status of a cluster lists a machine as a healthy etcd voter.
+func isHealthyVoter(c *v1alpha1.TalosCluster, machine string) bool {
+	for _, m := range c.Status.AtProvider.Etcd.Members {
+		if m.Machine == machine {
+			return !m.Learner && m.Healthy == "yes"
+		}
+	}
+	return false
+}
+
 // JoinVersion returns the Talos version of the installer in a first configuration.
 func (s Subject) JoinVersion() string {
 	version := upgrade.ForJoin(s.installer().Version, s.Cluster.Status.AtProvider.Versions.Talos)
