@@ -40,6 +40,8 @@ type ChangeRecord struct {
 	Kubernetes string `json:"kubernetes,omitempty"`
 	// Tried is true if the change was applied in try mode, in which Talos reverts it automatically unless it is confirmed.
 	Tried bool `json:"tried,omitempty"`
+	// Repeated is true if the try is the second one, because the provider could not monitor the first.
+	Repeated bool `json:"repeated,omitempty"`
 	// Begun is true if the machine is being drained and has not received the change yet.
 	Begun bool `json:"begun,omitempty"`
 	// At is when the change was sent or postponed.

@@ -134,7 +134,9 @@ func (e *external) upgradeProgress(s configure.State) (reason xpv2.ConditionReas
 }
 
 func (v configWorkflow) report(o step.Outcome) {
-	v.setInstallerPullStatus(o)
+	if v.setInstallerPullStatus(o); len(o.Observed.Machines) > 0 {
+		v.drift.NoteDecision(v.mg)
+	}
 	switch o.Result {
 	case step.Acted:
 		reason, done := reasons.Rebooting, eventReboot

@@ -325,6 +325,10 @@ func (h change) awaitRevert() step.Decision {
 
 // try applies the desired configuration in try mode.
 func (h change) try() step.Decision {
+	if h.c.IsRepetition() {
+		return h.Act(step.Try, "The provider could not monitor the first try on %s. Applying the new configuration in try mode again",
+			h.Machine.Name)
+	}
 	return h.Act(step.Try, "Applying the new configuration to %s in try mode, without a reboot. Talos reverts it automatically if "+
 		"the machine is unhealthy", h.Machine.Name)
 }
@@ -347,9 +351,11 @@ func (h change) startDrainTimer() step.Decision {
 }
 
 // recordRevert records that Talos has restored the previous configuration. Talos cannot revert before the try times out, so a mismatch
-// before then means that the machine never received the change.
+// before then means that the machine never received the change. An unmonitored try is repeated only once, because the change itself may
+// have stopped the provider.
 func (h change) recordRevert() step.Decision {
-	if h.c.Last.Change != h.c.ID() || !h.c.Last.IsOpen() || h.c.Trying || h.c.Last.Started {
+	isInconclusive := h.c.Unmonitored && !h.c.Last.Repeated
+	if h.c.Last.Change != h.c.ID() || !h.c.Last.IsOpen() || h.c.Trying || h.c.Last.Started || isInconclusive {
 		return nil
 	}
 	return h.Act(step.RecordFailure, "%s was unhealthy with %s and reverted to its previous configuration", h.Machine.Name, h.c.Last.With)

@@ -120,6 +120,14 @@ var configs = map[string]Config{
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
 		Change: "c1", Last: Last{Change: "c1", With: "the desired configuration (generation 7)"}, Underway: true,
 	},
+	"unmonitored": {
+		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
+		Change: "c1", Last: Last{Change: "c1"}, Underway: true, Unmonitored: true,
+	},
+	"unmonitored-twice": {
+		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
+		Change: "c1", Last: Last{Change: "c1", With: "the desired configuration", Repeated: true}, Underway: true, Unmonitored: true,
+	},
 	"never-came": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
 		Change: "c1", Last: Last{Change: "c1"}, Underway: true, Trying: true,

@@ -17,12 +17,15 @@ type Timing struct {
 	SinceRecord, SinceLock time.Duration
 	// TryTimeout is when Talos reverts a try. Settle is how long a machine is monitored after a change.
 	TryTimeout, DrainTimeout, Settle time.Duration
+	// MissedEnd is true if the cluster is self-managed, and this process has made no decision while IsEnding was true.
+	MissedEnd bool
 }
 
 // Apply returns c with the fields that depend on time. It reads Last and Underway.
 func (t Timing) Apply(c Config) Config {
 	isRunning := c.Last.IsOpen() && !c.Last.Postponed
 	c.Trying, c.Overdue = isRunning && t.Tried && t.SinceRecord < t.TryTimeout, isRunning && !t.Tried && t.SinceRecord > t.DrainTimeout
+	c.Unmonitored = isRunning && t.Tried && !c.Trying && t.MissedEnd
 	c.Last.Recovering = !c.Last.Kept && t.SinceRecord < recoveryTries*t.TryTimeout
 	c.Recent = c.Underway && c.Last.IsOpen() && t.SinceLock < t.Settle
 	return c
@@ -40,3 +43,8 @@ func (t Timing) FindTry(c Config, differs facts.Known[bool]) Config {
 // MayRevert reports whether the timeout of a try may not have expired yet. The record is written before the call, so the timer of Talos
 // expires later than the record suggests.
 func (t Timing) MayRevert() bool { return t.Tried && t.SinceRecord < t.TryTimeout+t.TryTimeout/5 }
+
+// IsEnding reports whether a try is in its last third. A machine that the provider does not confirm by then has failed.
+func (t Timing) IsEnding() bool {
+	return t.Tried && t.SinceRecord >= t.TryTimeout*2/3 && t.SinceRecord < t.TryTimeout
+}

@@ -71,6 +71,8 @@ type Config struct {
 	Last Last
 	// Trying is true while Talos may still revert the last change automatically.
 	Trying bool
+	// Unmonitored is true if a try in a self-managed cluster has timed out while the provider or its API server was down.
+	Unmonitored bool
 	// Overdue is true once the last change has exceeded the drain timeout.
 	Overdue bool
 	// Tentative is true if the machine runs a configuration in try mode that differs from the configuration on its disk.
@@ -102,6 +104,11 @@ func (c Config) ID() string {
 	return c.Change
 }
 
+// IsRepetition reports whether the next try follows a try of the same change that the provider could not monitor.
+func (c Config) IsRepetition() bool {
+	return c.Last.IsOpen() && c.Last.Change == c.ID() && (c.Unmonitored || c.Last.Repeated)
+}
+
 // next returns the change for the rollout order. A withdrawal repeats no failure, because the machine keeps its version.
 func (c Config) next() rollout.Change {
 	if c.Withdrawn && c.IsUpgrade() {
@@ -128,6 +135,8 @@ type Last struct {
 	Postponed bool
 	// Started is true if the drain for the change has started, but the change has not been applied yet.
 	Started bool
+	// Repeated is true if the change is in its second try.
+	Repeated bool
 	// Talos is the version that the change installs, such as v1.14.1. It is empty for a configuration change.
 	Talos string
 	// Withdrawn is true if a rollback may have been sent, so that the machine does not boot that version.

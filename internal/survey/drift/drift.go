@@ -32,6 +32,8 @@ type Detector struct {
 
 	// matched maps the UID of a TalosMachine to its last match.
 	matched sync.Map
+	// monitored maps the UID of a TalosMachine to the start of the last try whose end this process has monitored, in Unix seconds.
+	monitored sync.Map
 }
 
 // A match is the result of a comparison that found no difference.
@@ -113,8 +115,18 @@ func (d *Detector) Detect(ctx context.Context, in Input) (Result, error) {
 	return c.result, err
 }
 
-// Forget drops the cache entry of a TalosMachine.
-func (d *Detector) Forget(machine types.UID) { d.matched.Delete(machine) }
+// Forget drops the cache entries of a TalosMachine.
+func (d *Detector) Forget(machine types.UID) {
+	d.matched.Delete(machine)
+	d.monitored.Delete(machine)
+}
+
+// NoteDecision records that the provider has reached its API server and made a decision about the change of a machine.
+func (d *Detector) NoteDecision(mg *v1alpha1.TalosMachine) {
+	if r, err := mg.ChangeRecord(); err == nil && d.timing(mg, r, v1alpha1.MachineDrain{}).IsEnding() {
+		d.monitored.Store(mg.GetUID(), r.At.Unix())
+	}
+}
 
 // LastChange returns only the state of the recorded change, for a machine that is unreachable. A reverted change does not count after a
 // user has requested a retry.
@@ -131,7 +143,7 @@ func lastChange(mg *v1alpha1.TalosMachine, r v1alpha1.ChangeRecord) configure.La
 	return configure.Last{
 		Change: r.Change, Kept: r.Outcome == v1alpha1.ChangeKept, Reverted: r.Outcome == v1alpha1.ChangeReverted,
 		Postponed: r.Outcome == v1alpha1.ChangePostponed, Talos: r.TalosVersion(), Why: r.Why, Started: r.Begun, With: r.With(),
-		NodeBefore: before, Withdrawn: r.Withdrawn,
+		NodeBefore: before, Withdrawn: r.Withdrawn, Repeated: r.Repeated,
 	}
 }
 
@@ -148,7 +160,9 @@ func (c *comparison) run(ctx context.Context) (err error) {
 	}
 	c.actual, _ = c.Config.Get()
 	c.times = c.timing(c.Machine, c.record, c.Access.Drain())
+	monitored, _ := c.monitored.Load(c.Machine.GetUID())
 	c.times.SinceLock = c.Clock.Since(c.LockedSince)
+	c.times.MissedEnd = c.Cluster.Status.AtProvider.SelfManaged && monitored != c.record.At.Unix()
 	c.result.Config = c.times.Apply(configure.Config{
 		Last: lastChange(c.Machine, c.record), BootID: c.Live.BootID, Underway: c.Locked, HasSnapshotStore: c.Access.KeepsSnapshots(),
 	})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	corev1 "k8s.io/api/core/v1"
@@ -197,5 +198,49 @@ func TestSelfManagedTeardownWithoutWebhook(t *testing.T) {
 	}
 	if w.box("cp-1").Active == nil || w.box("w-1").Active == nil {
 		t.Errorf("a machine was reset:\n%s", w.state())
+	}
+}
+
+// TestTryDuringOutage stops the provider for the duration of some tries.
+func TestTryDuringOutage(t *testing.T) {
+	for name, tc := range map[string]struct {
+		outages, tries int
+		isBroken       bool
+		want           v1alpha1.ConfigState
+	}{
+		"IsRepeated":            {outages: 1, tries: 2, want: v1alpha1.ConfigInSync},
+		"IsRepeatedOnlyOnce":    {outages: 2, tries: 2, want: v1alpha1.ConfigReverted},
+		"MonitoredFailureStops": {isBroken: true, tries: 1, want: v1alpha1.ConfigReverted},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t)
+			w.grown(1, "cp-1")
+			w.moveInside()
+			b, tries := w.box("cp-1"), 0
+			b.Fault = func(op string) (bool, error) {
+				if op == "TryConfig" {
+					tries++
+				}
+				return true, nil
+			}
+			if tc.isBroken {
+				b.Firewalled = []byte("vm.swappiness")
+			}
+			w.patchAll("1")
+			w.await("cp-1 tries the change", func(*world) bool { return b.IsTrying() })
+			for range tc.outages {
+				w.await("cp-1 tries the change", func(*world) bool { return b.IsTrying() })
+				w.clock.Step(6 * time.Minute)
+				w.Settle()
+			}
+			w.await("the change has ended", func(w *world) bool {
+				m := &v1alpha1.TalosMachine{}
+				return w.get(m, "cp-1") && m.Status.AtProvider.Config.State == tc.want
+			})
+			if tries != tc.tries {
+				t.Errorf("got %d tries, want %d", tries, tc.tries)
+			}
+		})
 	}
 }
