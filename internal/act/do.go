@@ -166,7 +166,8 @@ func (a *Actor) doPowerStep(ctx context.Context, j Job, d step.Act, t Target) er
 // wipe resets the whole machine, or only its etcd and pod data.
 func (a *Actor) wipe(ctx context.Context, j Job, d step.Act, t Target) error {
 	live, _ := j.Target.Live.Get()
-	labels := DataLabels(live.TalosVersion)
+	version, _ := live.TalosVersion.Get()
+	labels := talos.DataLabels(version)
 	if d.Step == step.Reset {
 		labels = WipeLabels(j.Target.Role, live.TalosVersion, volume.Labels(j.Target))
 	}

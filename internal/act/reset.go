@@ -5,15 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"k8s.io/apimachinery/pkg/util/version"
-
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
-
-// dedicatedVolumes is the first Talos version with dedicated volumes for data that earlier versions store on EPHEMERAL.
-var dedicatedVolumes = version.MustParseSemantic("v1.14.0-beta.1")
 
 // A Resetter wipes a machine. *talos.Client implements it.
 type Resetter interface {
@@ -38,12 +33,10 @@ func (a *Actor) reset(ctx context.Context, lock Lock, d step.Act, t Target, m Re
 // rejects unknown labels, so no dedicated volume is added if the version is unknown.
 func WipeLabels(role facts.Role, talosVersion facts.Known[string], declared []string) []string {
 	labels := []string{"STATE", "EPHEMERAL"}
-	if text, ok := talosVersion.Get(); ok {
-		if v, err := version.ParseSemantic(text); err == nil && v.AtLeast(dedicatedVolumes) {
-			labels = append(labels, "CRI", "KUBELET", "LOG")
-			if role == facts.ControlPlane {
-				labels = append(labels, "ETCD")
-			}
+	if version, _ := talosVersion.Get(); talos.HasDedicatedVolumes(version) {
+		labels = append(labels, "CRI", "KUBELET", "LOG")
+		if role == facts.ControlPlane {
+			labels = append(labels, "ETCD")
 		}
 	}
 	for _, l := range declared {

@@ -5,9 +5,6 @@ import (
 	"fmt"
 	"io"
 
-	"k8s.io/apimachinery/pkg/util/version"
-
-	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
@@ -52,15 +49,4 @@ func (a *Actor) recoverEtcd(ctx context.Context, j Job, d step.Act, t Target, m 
 		return fmt.Errorf("cannot bootstrap etcd on %q from snapshot %q: %w", t.Name, j.Snapshot.Name, err)
 	}
 	return nil
-}
-
-// DataLabels returns the volumes that hold etcd and pod data.
-func DataLabels(talosVersion facts.Known[string]) []string {
-	labels := []string{"EPHEMERAL"}
-	if text, ok := talosVersion.Get(); ok {
-		if v, err := version.ParseSemantic(text); err == nil && v.AtLeast(dedicatedVolumes) {
-			labels = append(labels, "ETCD")
-		}
-	}
-	return labels
 }

@@ -60,14 +60,6 @@ func TestRecover(t *testing.T) {
 	}
 }
 
-func TestDataLabels(t *testing.T) {
-	for version, want := range map[string]string{"v1.13.9": "EPHEMERAL", "v1.14.1": "EPHEMERAL ETCD"} {
-		if got := strings.Join(DataLabels(facts.Of(version)), " "); got != want {
-			t.Errorf("%s: %s, want %s", version, got, want)
-		}
-	}
-}
-
 type recorderFunc func() error
 
 func (r recorderFunc) Record(context.Context, step.Act, facts.Cluster) error { return r() }

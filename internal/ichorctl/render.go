@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"io"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"time"
@@ -14,6 +15,8 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/ichorctl/adopt"
 	"github.com/maesh/provider-ichor/internal/ichorctl/preview"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
+	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
@@ -23,6 +26,7 @@ const renderedCertificateTTL = 365 * 24 * time.Hour
 type renderFlags struct {
 	files            []string
 	secrets, dir     string
+	snapshot         string
 	generatesSecrets bool
 }
 
@@ -37,9 +41,12 @@ func (c *Call) newRenderCommand() *cobra.Command {
 			"Without --secrets, the output has placeholders instead of keys, passwords and environment variables, and lacks the patches\n" +
 			"in Secrets. Arguments, embedded files and manifests are printed unless they contain a private key.\n\n" +
 			"With --secrets, the command writes one file per machine and a talosconfig that is valid for one year. The files have mode\n" +
-			"0600, and existing files are never overwritten. All ConfigMaps and Secrets with patches must be in the input.",
+			"0600, and existing files are never overwritten. All ConfigMaps and Secrets with patches must be in the input.\n\n" +
+			"It then prints the talosctl commands that create the cluster from the approved machines. With --recover-from, it verifies\n" +
+			"an etcd snapshot and prints the commands that restore it. It never runs these commands.",
 		Example: fmt.Sprintf("  %[1]s render -f prod.yaml\n"+
-			"  %[1]s render -f prod.yaml --secrets secrets.yaml --generate-secrets -o prod/", c.Name),
+			"  %[1]s render -f prod.yaml --secrets secrets.yaml --generate-secrets -o prod/\n"+
+			"  %[1]s render -f prod.yaml --secrets secrets.yaml --recover-from db.snapshot -o recovery/", c.Name),
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return c.render(cmd.Context(), f, args) },
 	}
@@ -47,10 +54,11 @@ func (c *Call) newRenderCommand() *cobra.Command {
 	cmd.Flags().StringVar(&f.secrets, "secrets", "", "File with a secrets bundle, in the format of talosctl gen secrets")
 	cmd.Flags().BoolVar(&f.generatesSecrets, "generate-secrets", false, "Create the file of --secrets with a new bundle")
 	cmd.Flags().StringVarP(&f.dir, "output", "o", "", "Directory for the files; required with --secrets")
+	cmd.Flags().StringVar(&f.snapshot, "recover-from", "", "Unencrypted etcd snapshot to print the restore commands for")
 	return cmd
 }
 
-func (f renderFlags) check() error {
+func (f renderFlags) check(ctx context.Context) error {
 	switch {
 	case len(f.files) == 0:
 		return errors.New("specify the manifests with -f")
@@ -58,12 +66,17 @@ func (f renderFlags) check() error {
 		return errors.New("specify the file for the new bundle with --secrets")
 	case f.secrets != "" && f.dir == "":
 		return errors.New("specify a directory with -o, because the configurations contain the keys of the cluster")
+	case f.snapshot == "":
+		return nil
+	case f.secrets == "" || f.generatesSecrets:
+		return errors.New("a restore needs the existing secrets bundle. Specify it with --secrets, and omit --generate-secrets")
 	}
-	return nil
+	dir := snapshotstore.NewRepository(snapshotstore.Directory(filepath.Dir(f.snapshot)), "", snapshotstore.Keys{})
+	return dir.Read(ctx, snapshotstore.Snapshot{Name: filepath.Base(f.snapshot), External: true}, io.Discard)
 }
 
 func (c *Call) render(ctx context.Context, f renderFlags, only []string) error {
-	if err := f.check(); err != nil {
+	if err := f.check(ctx); err != nil {
 		return err
 	}
 	files, key, err := c.loadOneCluster(ctx, f, only)
@@ -78,6 +91,9 @@ func (c *Call) render(ctx context.Context, f renderFlags, only []string) error {
 	if err != nil {
 		return err
 	}
+	if bundle != nil {
+		r.Warnings = append(r.Warnings, adoptionWarnings(r)...)
+	}
 	for _, warning := range r.Warnings {
 		fmt.Fprintln(c.Err, "warning:", warning)
 	}
@@ -88,14 +104,40 @@ func (c *Call) render(ctx context.Context, f renderFlags, only []string) error {
 	if bundle == nil {
 		return c.writeFiles(f.dir, out)
 	}
-	talosconfig, err := bundle.Talosconfig(key.Name, r.Endpoints, renderedCertificateTTL, c.Clock.Now())
+	return c.writeCluster(f, r, bundle, out)
+}
+
+// writeCluster writes the configurations and the credentials of a cluster, and prints the commands that use them.
+func (c *Call) writeCluster(f renderFlags, r preview.Rendering, bundle *machineconfig.Bundle, configs []adopt.File) error {
+	credentials, err := bundle.Talosconfig(r.Cluster.GetName(), r.Endpoints, renderedCertificateTTL, c.Clock.Now())
 	if err == nil && f.generatesSecrets {
 		err = c.writeBundle(f.secrets, bundle)
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		err = c.writeFiles(f.dir, append(configs, adopt.File{Name: string(talosconfig), Data: credentials}))
 	}
-	return c.writeFiles(f.dir, append(out, adopt.File{Name: "talosconfig", Data: talosconfig}))
+	if err == nil {
+		printTalosctl(c.Out, r, f.dir, f.snapshot)
+	}
+	return err
+}
+
+// adoptionWarnings returns the settings that the provider or talosctl need, in addition to the configurations.
+func adoptionWarnings(r preview.Rendering) (all []string) {
+	p := r.Cluster.Spec.ForProvider
+	switch {
+	case p.SecretsRef == nil:
+		all = append(all, "secretsRef is not set. Set it before you apply the manifests, or the provider generates other keys")
+	case p.SecretsRef.TalosVersion == "":
+		all = append(all, "secretsRef.talosVersion is not set, so the configurations are for a cluster that was created with Talos "+
+			p.Versions.Talos+". Otherwise, set it to the first version of the cluster")
+	}
+	for _, m := range r.Machines {
+		if s, ok := spec.Schematic(r.Cluster, m.TalosMachine); ok {
+			all = append(all, "the installer needs the schematic "+s.ID()+". If the boot medium has another one, create it in the Image Factory")
+		}
+	}
+	return slices.Compact(all)
 }
 
 // loadOneCluster loads the manifests and selects the cluster that only names, or else their only cluster.
@@ -126,9 +168,17 @@ func (f renderFlags) bundle(talosVersion string) (*machineconfig.Bundle, error) 
 	case f.generatesSecrets:
 		return machineconfig.NewBundle(talosVersion)
 	}
-	data, err := os.ReadFile(f.secrets)
+	bundle, err := readBundle(f.secrets)
+	if errors.Is(err, fs.ErrNotExist) && f.snapshot == "" {
+		err = fmt.Errorf("%w. To create one, add --generate-secrets", err)
+	}
+	return bundle, err
+}
+
+func readBundle(path string) (*machineconfig.Bundle, error) {
+	data, err := readFile(path, maxKeyFile)
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the secrets bundle: %w. To create one, add --generate-secrets", err)
+		return nil, fmt.Errorf("cannot read the secrets bundle: %w", err)
 	}
 	return machineconfig.ParseBundle(data)
 }

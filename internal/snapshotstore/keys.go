@@ -9,6 +9,12 @@ import (
 	"filippo.io/age"
 )
 
+// These errors report that a snapshot cannot be decrypted.
+var (
+	ErrNoKey    = errors.New("the ProviderConfig specifies no decryption key. Set spec.snapshots.encryption.identitySecretRef")
+	ErrWrongKey = errors.New("no key in spec.snapshots.encryption.identitySecretRef matches the snapshot")
+)
+
 // Keys holds the age keys that encrypt and decrypt snapshots. The zero value disables encryption.
 type Keys struct {
 	recipients []age.Recipient
@@ -58,14 +64,14 @@ func (k Keys) decrypt(f io.Reader, encrypted bool) (io.Reader, error) {
 		return f, nil
 	}
 	if len(k.identities) == 0 {
-		return nil, errors.New("the ProviderConfig specifies no decryption key. Set spec.snapshots.encryption.identitySecretRef")
+		return nil, ErrNoKey
 	}
 	plain, err := age.Decrypt(f, k.identities...)
 	switch {
 	case err == nil:
 		return plain, nil
 	case isType[*age.NoIdentityMatchError](err):
-		return nil, errors.New("no key in spec.snapshots.encryption.identitySecretRef matches the snapshot")
+		return nil, ErrWrongKey
 	}
 	return nil, errors.New("the age header is invalid") // The cause may quote the file.
 }

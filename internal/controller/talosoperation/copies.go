@@ -18,6 +18,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
+	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 // purposeCopy is the purpose of the background call that copies etcd data.
@@ -120,10 +121,11 @@ func saveCopy(ctx context.Context, keeper *snapshotstore.Repository, m act.Machi
 	db, err := fetchDatabase(ctx, m, source)
 	if err != nil {
 		live, _ := source.Machine.Live.Get()
+		version, _ := live.TalosVersion.Get()
 		return fmt.Errorf("cannot copy the etcd data of %s, so the machine is not wiped: %w. Repair the cause; the provider retries "+
 			"automatically. If etcd is not running there, reboot the machine. To discard its data instead, run: talosctl -n %s reset "+
 			"--graceful=false --reboot --system-labels-to-wipe=%s",
-			source.Machine.Name, err, source.Machine.Address, strings.Join(act.DataLabels(live.TalosVersion), ","))
+			source.Machine.Name, err, source.Machine.Address, strings.Join(talos.DataLabels(version), ","))
 	}
 	defer db.Close()
 	members := make([]facts.Member, 0, len(db.Members))
@@ -168,11 +170,7 @@ func (p *reconcileState) findSnapshot(
 	if err != nil {
 		return snapshotstore.Snapshot{}, err
 	}
-	candidates := make([]restore.Candidate, 0, len(all))
-	for _, s := range all {
-		candidates = append(candidates, candidateOf(s))
-	}
-	switch newest, refusal := restore.Select(f, candidates); {
+	switch newest, refusal := restore.Select(f, snapshotstore.Candidates(all)); {
 	case refusal != nil:
 		return snapshotstore.Snapshot{}, refusal
 	case newest.Name != "":
@@ -181,16 +179,6 @@ func (p *reconcileState) findSnapshot(
 	return snapshotstore.Snapshot{}, errors.New("the snapshot store has no usable snapshot, and the reachable control planes have no usable " +
 		"etcd data" + describeUnusable(all, snapshotName(p.op)) + ". Set spec.snapshots of the ProviderConfig to a store that has a " +
 		"snapshot of this cluster")
-}
-
-func candidateOf(s snapshotstore.Snapshot) restore.Candidate {
-	if s.WrittenAt.IsZero() && s.Copy.SavedBy == "" && s.Revision > 0 && !s.IsInspected {
-		s.WrittenAt = s.TakenAt // Earlier provider versions stored a revision only while the Kubernetes API was serving.
-	}
-	return restore.Candidate{
-		Name: s.Name, TakenAt: s.TakenAt, WrittenAt: s.WrittenAt, Revision: s.Revision, SavedBy: s.Copy.SavedBy,
-		ClusterID: s.ClusterID, External: s.External, Damage: s.Copy.Damage, Foreign: s.Copy.Foreign,
-	}
 }
 
 // describeUnusable lists the copies of a restore that cannot be selected, in parentheses. It is empty if there are none.

@@ -68,7 +68,7 @@ func (p *reconcileState) previewSnapshot(
 		s, err = p.findSnapshot(ctx, f, keeper)
 	}
 	refusal, _ := errors.AsType[*guard.Refusal](err)
-	return candidateOf(s), refusal
+	return s.Candidate(), refusal
 }
 
 // advanceRestore selects the snapshot, or performs the next step once the snapshot is selected.
@@ -174,7 +174,7 @@ func (p *reconcileState) selectSnapshot(
 	if err != nil {
 		return p.markStepFailed(err), nil
 	}
-	if err := restore.CheckSnapshot(candidateOf(s), meta.GetExternalName(cluster)); err != nil {
+	if err := restore.CheckSnapshot(s.Candidate(), meta.GetExternalName(cluster)); err != nil {
 		return p.markStepFailed(err), nil
 	}
 	switch verified, err := p.verifySnapshot(keeper, s); {
@@ -184,7 +184,7 @@ func (p *reconcileState) selectSnapshot(
 		return reconcile.Result{RequeueAfter: min(requeue.Soon, p.wait)}, nil
 	}
 	p.record.Restore.Snapshot, p.record.Restore.Revision, p.record.Restore.TakenAt = s.Name, s.Revision, metav1.NewTime(s.TakenAt)
-	p.record.Restore.WrittenAt = metav1.NewTime(candidateOf(s).WrittenAt)
+	p.record.Restore.WrittenAt = metav1.NewTime(s.Candidate().WrittenAt)
 	p.markRunning("Verified the checksum of snapshot " + s.Name)
 	return reconcile.Result{RequeueAfter: time.Second}, p.write(ctx, func() { meta.AddFinalizer(p.op, v1alpha1.FinalizerOperation) })
 }

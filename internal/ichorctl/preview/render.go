@@ -18,6 +18,7 @@ import (
 
 // A Rendering holds the configurations of one cluster.
 type Rendering struct {
+	Cluster  *v1alpha1.TalosCluster
 	Machines []Config
 	// Endpoints are the addresses of the control planes.
 	Endpoints []string
@@ -27,7 +28,8 @@ type Rendering struct {
 
 // A Config is the configuration of one TalosMachine.
 type Config struct {
-	Name string
+	*v1alpha1.TalosMachine
+
 	Data []byte
 }
 
@@ -54,7 +56,8 @@ func (f *Files) Render(ctx context.Context, key types.NamespacedName, bundle *ma
 	if err != nil {
 		return Rendering{}, err
 	}
-	r, d := Rendering{Warnings: diff.Warnings}, f.overlay(ClusterObjects{}, key)
+	d := f.overlay(ClusterObjects{}, key)
+	r := Rendering{Cluster: d.Cluster, Warnings: diff.Warnings}
 	for _, name := range machineNames(d) {
 		m := d.Machines[name]
 		if m == nil || strings.Contains(name, placeholderMark) || d.vms[name].isSample {
@@ -68,7 +71,7 @@ func (f *Files) Render(ctx context.Context, key types.NamespacedName, bundle *ma
 		for _, patch := range omitted {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("%s lacks %s, which was not read", name, patch))
 		}
-		if r.Machines = append(r.Machines, Config{name, data}); m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
+		if r.Machines = append(r.Machines, Config{m, data}); m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
 			r.Endpoints = append(r.Endpoints, m.Spec.ForProvider.Address)
 		}
 	}

@@ -170,7 +170,7 @@ var layout = map[string]layer{
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
-	"internal/snapshotstore":   {never: both(noTalosAPI, noKubernetes)},
+	"internal/snapshotstore":   {imports: []string{"internal/decide/restore"}, never: both(noTalosAPI, noKubernetes)},
 	"internal/kube/consistent": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/metrics":         {never: both(noTalosAPI, noReconcile)},
 	"internal/version":         {},
@@ -348,12 +348,14 @@ var layout = map[string]layer{
 		never: noTalosAPI,
 	},
 	"internal/test/lab/kubernetes": {imports: []string{"internal/test/lab/tools"}, never: noTalosAPI},
-	"internal/test/lab/crossplane": {imports: []string{"internal/test/lab/kubernetes", "internal/test/lab/tools"}, never: noTalosAPI},
+	"internal/test/lab/crossplane": {imports: []string{
+		"internal/test/lab/guest/delegation", "internal/test/lab/kubernetes", "internal/test/lab/tools",
+	}, never: noTalosAPI},
 	"internal/test/lab/e2e": {
 		imports: []string{
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/test/lab", "internal/test/lab/crossplane",
-			"internal/test/lab/flux", "internal/test/lab/kubernetes", "internal/test/lab/probe", "internal/test/lab/tools",
-			"internal/test/lab/vm",
+			"internal/test/lab/flux", "internal/test/lab/kubernetes", "internal/test/lab/probe", "internal/test/lab/s3",
+			"internal/test/lab/tools", "internal/test/lab/vm",
 		},
 		never: noTalosAPI,
 	},
@@ -371,9 +373,9 @@ var layout = map[string]layer{
 	// The real Talos lab. Its scenarios have their own Talos client, so a fault in the product's client cannot hide itself.
 	"internal/test/lab/e2etalos": {
 		imports: []string{
-			"apis/reasons", "apis/v1alpha1", "internal/test/contract", "internal/test/lab", "internal/test/lab/guest",
-			"internal/test/lab/kubernetes", "internal/test/lab/probe", "internal/test/lab/talosimage", "apis/topology/v1alpha1",
-			"internal/topology/roster",
+			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/test/contract", "internal/test/lab",
+			"internal/test/lab/crossplane", "internal/test/lab/guest", "internal/test/lab/kubernetes", "internal/test/lab/probe",
+			"internal/test/lab/talosimage", "internal/test/lab/tools", "internal/topology/roster",
 		},
 	},
 	"internal/test/lab/guest": {
@@ -450,10 +452,11 @@ var layout = map[string]layer{
 	"internal/ichorctl": {
 		imports: []string{
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/facts", "internal/decide/guard",
-			"internal/decide/operation", "internal/decide/step", "internal/decide/volume", "internal/eviction",
+			"internal/decide/operation", "internal/decide/restore", "internal/decide/step", "internal/decide/volume", "internal/eviction",
 			"internal/ichorctl/adopt", "internal/ichorctl/preview", "internal/ichorctl/scaffold", "internal/ichorctl/support",
-			"internal/ichorctl/ui", "internal/ichorctl/view", "internal/kube/optimistic", "internal/spec", "internal/survey",
-			"internal/talos", "internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster", "internal/version",
+			"internal/ichorctl/ui", "internal/ichorctl/view", "internal/kube/optimistic", "internal/snapshotstore", "internal/spec",
+			"internal/survey", "internal/talos", "internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster",
+			"internal/version",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
