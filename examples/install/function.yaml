@@ -10,6 +10,9 @@ spec:
       selector: {}
       template:
         spec:
+          # A self-managed cluster may have only control planes.
+          tolerations:
+            - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
           # A security context replaces Crossplane's default as a whole. These two meet the restricted Pod Security Standard.
           # On OpenShift, remove the three IDs.
           securityContext:

@@ -16,6 +16,10 @@ spec:
       selector: {}
       template:
         spec:
+          # These two settings let the provider start again after it has drained or rebooted its own Node.
+          priorityClassName: provider-ichor
+          tolerations:
+            - {key: node-role.kubernetes.io/control-plane, operator: Exists, effect: NoSchedule}
           # Spreads the replicas over nodes, because deletes are refused while no replica serves the webhooks.
           topologySpreadConstraints:
             - maxSkew: 1
@@ -59,3 +63,10 @@ spec:
             # An etcd restore stores a temporary copy of the database here.
             - name: tmp
               emptyDir: {}
+---
+apiVersion: scheduling.k8s.io/v1
+kind: PriorityClass
+metadata:
+  name: provider-ichor
+value: 1000000
+description: Lets provider-ichor preempt ordinary pods. Without the provider, a drained Node stays cordoned.
