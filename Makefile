@@ -44,7 +44,7 @@ help: ## Show this help
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: demo
-demo: ## Run the short demo on simulated machines; FULL=1 runs every chapter, KEEP=1 leaves the cluster running
+demo: ## Run the short demo on simulated machines; FULL=1 runs the long demo, KEEP=1 leaves the cluster running
 	@$(MAKE) --no-print-directory $(if $(FULL),build,-j2 demo-tools demo-commands)
 	@bin/lab demo $(if $(DEMO_SHORT),--short) $(if $(KEEP),--keep) $(DEMO_FLAGS)
 

@@ -32,7 +32,7 @@ var jobChapters = map[string]crashsweep.Options{
 func addDemo(app *kingpin.Application, bin string) command {
 	c := app.Command("demo", "Run the cluster lifecycle demo and verify each step.")
 	o := demo.Options{Out: os.Stdout}
-	chapters := append(demo.Chapters(), slices.Sorted(maps.Keys(jobChapters))...)
+	chapters := slices.Concat(demo.Chapters(), slices.Sorted(maps.Keys(jobChapters)), []string{selfManagedChapter})
 	c.Flag("keep", "Leave everything running after the demo, until Ctrl-C.").BoolVar(&o.Keep)
 	speed := c.Flag("scale", "Speed-up factor of the simulated machines.").Default(fmt.Sprint(scale)).Int()
 	c.Flag("short", "Run the short path: bring-up, a rollout, a refused delete, a replacement and teardown.").BoolVar(&o.Short)
@@ -74,8 +74,13 @@ func runSelectedChapters(ctx context.Context, bin string, speed int, o demo.Opti
 	if err := runJobChapters(ctx, bin, o.Only); err != nil {
 		return err
 	}
+	if slices.Contains(o.Only, selfManagedChapter) {
+		if err := runSelfManaged(ctx, bin, speed); err != nil {
+			return err
+		}
+	}
 	if len(o.Only) > 0 {
-		o.Only = slices.DeleteFunc(o.Only, func(name string) bool { return len(jobChapters[name].Jobs) > 0 })
+		o.Only = slices.DeleteFunc(o.Only, func(name string) bool { return !slices.Contains(demo.Chapters(), name) })
 		if len(o.Only) == 0 && !o.Short && !o.Keep {
 			return nil
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/e2etalos"
 	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
+	"github.com/maesh/provider-ichor/internal/test/lab/tools"
 )
 
 // talosCommand is "lab e2e-talos". It builds the artifacts, which needs the network. It then runs itself again for each scenario, in a
@@ -71,6 +72,9 @@ func (t *talosCommand) run(ctx context.Context) error {
 
 func buildTalos(ctx context.Context, scenarios []string) (*talosimage.Artifacts, error) {
 	if err := guest.CheckHost(); err != nil {
+		return nil, err
+	}
+	if _, err := tools.Ensure(ctx, os.Stdout, e2etalos.Tools(scenarios)...); err != nil {
 		return nil, err
 	}
 	return talosimage.Build(ctx, os.Stdout, e2etalos.ImageOptions(scenarios))

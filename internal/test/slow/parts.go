@@ -50,7 +50,7 @@ func Parts() []Part {
 		kill("kubernetes-ca", "kubernetes-ca"),
 		kill("lifecycle", "bringup", "teardown", "reset", "reinstall"),
 		e2e("short"), e2e("recovery"), e2e("whole"), e2e("class"), e2e("domains"), e2e("platform"),
-		lab("demo", "TestDemo"),
+		lab("demo", "TestDemo"), long(withRelease(lab("self-managed", "TestSelfManaged"))),
 		lab("soak", "TestSoak"),
 		{Name: "talosctl", Packages: []string{"./internal/test/simulator"}, Tests: []string{"TestTalosctl"}, Paths: environment},
 		{Name: "sign", Packages: []string{"./hack/release"}, Tests: []string{"TestSign"}, Paths: append([]string{"Makefile"}, environment...)},
@@ -59,7 +59,7 @@ func Parts() []Part {
 		talos("removal"), talos("shared-hardware"), talos("import"), long(withRecipes(talos("encryption"))),
 		talos("contract-changes"), talos("contract-etcd"),
 		long(talos("getting-started")), long(talos("rolling-reboot")), long(talos("firewall")),
-		withRecipes(long(talos("replace-holder"))), withRecipes(long(talos("replace-failed"))),
+		withRecipes(long(talos("replace-holder"))), withRecipes(long(talos("replace-failed"))), long(withRelease(talos("self-managed"))),
 	}
 }
 
@@ -96,11 +96,14 @@ func kill(name string, jobs ...string) Part {
 	return p
 }
 
-// e2e returns a part that builds a release and runs commands from the manual.
-func e2e(name string) Part {
-	p := lab("e2e-"+name, "TestE2E/"+name)
+func e2e(name string) Part { return withRelease(lab("e2e-"+name, "TestE2E/"+name)) }
+
+// withRelease returns a part that builds a release and runs commands from the manual.
+func withRelease(p Part) Part {
 	p.Commands = []string{"./cmd/...", "./hack/release"}
-	p.Paths = append([]string{"Makefile", "LICENSE", "docs/install.md", "docs/getting-started.md", "docs/machines.md"}, environment...)
+	p.Paths = append([]string{
+		"Makefile", "LICENSE", "docs/install.md", "docs/getting-started.md", "docs/machines.md", "docs/self-managed.md",
+	}, environment...)
 	return p
 }
 

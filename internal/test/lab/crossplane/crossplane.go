@@ -56,6 +56,13 @@ type Options struct {
 	// user would write into a DeploymentRuntimeConfig. It is given the loopback address that stands for the pod's own.
 	Environment map[string]func(pod netip.Addr) []string
 
+	// Boots returns the boot ID of each running machine by its Node name. If it is set, the cluster has simulated kubelets, and each package
+	// runs one process for each of its pods.
+	Boots func(context.Context) (map[string]string, error)
+
+	// HasKubelets is true if the cluster has real kubelets. Crossplane then creates the Deployments of the packages itself.
+	HasKubelets bool
+
 	// Out gets progress of builds.
 	Out io.Writer
 }
@@ -103,6 +110,9 @@ func Start(ctx context.Context, o Options) (_ *Crossplane, err error) {
 	if err := c.startCore(ctx, paths[tools.Crossplane.Name], source); err != nil {
 		return nil, err
 	}
+	if o.HasKubelets {
+		return c, nil
+	}
 	if c.packages, err = startPackageRuntime(ctx, o, c.kube); err != nil {
 		return nil, err
 	}
@@ -136,7 +146,11 @@ func (c *Crossplane) later(undo func() error) { c.undo = append(c.undo, undo) }
 
 // Err is nil as long as core runs and packages can be started.
 func (c *Crossplane) Err() error {
-	return errors.Join(c.running().Err(), c.rbac.Err(), c.packages.err())
+	err := errors.Join(c.running().Err(), c.rbac.Err())
+	if c.packages == nil {
+		return err
+	}
+	return errors.Join(err, c.packages.err())
 }
 
 // running is the process of core.
@@ -217,7 +231,10 @@ func (c *Crossplane) startCore(ctx context.Context, binary, source string) error
 			"HEALTH_PROBE_PORT="+strconv.Itoa(int(ports[2])),
 		),
 		// Everything else is as its users have it: how often it looks, and how many events it takes.
-		Args: []string{"core", "start", "--package-runtime=External", "--debug"},
+		Args: []string{"core", "start", "--debug"},
+	}
+	if !c.o.HasKubelets {
+		c.command.Args = append(c.command.Args, "--package-runtime=External")
 	}
 	if c.core, err = labkube.StartProcess(c.command); err != nil {
 		return fmt.Errorf("cannot start Crossplane: %w", err)
@@ -336,3 +353,6 @@ func (c *Crossplane) Address(pkg string) (at netip.Addr, err error) {
 	err = c.packages.with(pkg, func(w *workload) error { at = w.address; return nil })
 	return at, err
 }
+
+// PodEndings returns how the pods of a package have ended so far. It requires Options.Boots.
+func (c *Crossplane) PodEndings(pkg string) Endings { return c.packages.pods.endingsOf(pkg) }

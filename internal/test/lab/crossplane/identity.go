@@ -18,15 +18,15 @@ import (
 // tokenSeconds is a day: longer than any lab runs.
 const tokenSeconds = 24 * 60 * 60
 
-// identify makes the service account that a revision's pod would have, and a kubeconfig with a token of it. A Deployment, which
-// nothing here carries out, tells Crossplane's RBAC manager which account the revision's rights go to.
-func (r *packageRuntime) identify(ctx context.Context, rev pkgv1.PackageRevisionWithRuntime, dir string) error {
+// identify makes the service account that a revision's pod would have, and a kubeconfig with a token of it. A Deployment
+// tells Crossplane's RBAC manager which account the revision's rights go to.
+func (r *packageRuntime) identify(ctx context.Context, rev pkgv1.PackageRevisionWithRuntime, dir string, template appsv1.DeploymentSpec) error {
 	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: rev.GetName()}}
 	content, err := kubeconfigFor(ctx, r.kube, r.o.Config, account)
 	if err != nil {
 		return err
 	}
-	if err := createOrUpdate(ctx, r.kube, deploymentFor(rev)); err != nil {
+	if err := createOrUpdate(ctx, r.kube, deploymentFor(rev, template)); err != nil {
 		return err
 	}
 	return writeFiles(dir, map[string][]byte{"kubeconfig": content})
@@ -55,26 +55,26 @@ func kubeconfigFor(ctx context.Context, kube client.Client, server *rest.Config,
 	return content, nil
 }
 
-func deploymentFor(rev client.Object) *appsv1.Deployment {
-	kind := pkgv1.ProviderRevisionGroupVersionKind
+// deploymentFor completes a template with the labels that Crossplane sets.
+func deploymentFor(rev client.Object, template appsv1.DeploymentSpec) *appsv1.Deployment {
+	kind, label := pkgv1.ProviderRevisionGroupVersionKind, pkgv1.LabelProvider
 	if _, ok := rev.(*pkgv1.FunctionRevision); ok {
-		kind = pkgv1.FunctionRevisionGroupVersionKind
+		kind, label = pkgv1.FunctionRevisionGroupVersionKind, pkgv1.LabelFunction
 	}
-	labels := map[string]string{"pkg.crossplane.io/revision": rev.GetName()}
+	spec := template.DeepCopy()
+	pod := &spec.Template
+	pod.Labels = map[string]string{pkgv1.LabelRevision: rev.GetName(), label: rev.GetLabels()[pkgv1.LabelParentPackage]}
+	pod.Annotations = map[string]string{"simulator.ichor.maesh.dev/stop": "never"} // The podRunner deletes a pod when its process has ended.
+	pod.Spec.ServiceAccountName, spec.Selector = rev.GetName(), &metav1.LabelSelector{MatchLabels: pod.Labels}
+	if len(pod.Spec.Containers) == 0 {
+		pod.Spec.Containers = []corev1.Container{{Name: "package-runtime"}}
+	}
+	pod.Spec.Containers[0].Image = "none"
 	return &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: Namespace, Name: rev.GetName(),
 			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(rev, kind)},
 		},
-		Spec: appsv1.DeploymentSpec{
-			Selector: &metav1.LabelSelector{MatchLabels: labels},
-			Template: corev1.PodTemplateSpec{
-				ObjectMeta: metav1.ObjectMeta{Labels: labels},
-				Spec: corev1.PodSpec{
-					ServiceAccountName: rev.GetName(),
-					Containers:         []corev1.Container{{Name: "package-runtime", Image: "none"}},
-				},
-			},
-		},
+		Spec: *spec,
 	}
 }

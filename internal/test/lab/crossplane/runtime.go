@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pkgv1 "github.com/crossplane/crossplane/apis/v2/pkg/v1"
@@ -35,9 +36,12 @@ type packageRuntime struct {
 	cancel context.CancelFunc
 	done   chan struct{}
 
+	given atomic.Int32 // addresses given away
+	// pods is nil unless Options.Boots is set.
+	pods *podRunner
+
 	mu      sync.Mutex
 	running map[string]*workload // by the name of the revision
-	given   int                  // addresses given away
 	last    error                // of the last look
 }
 
@@ -49,6 +53,9 @@ func startPackageRuntime(ctx context.Context, o Options, kube client.Client) (*p
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	r := &packageRuntime{o: o, kube: kube, block: block, cancel: cancel, done: make(chan struct{}), running: map[string]*workload{}}
+	if o.Boots != nil {
+		r.pods = startPodRunner(ctx, r)
+	}
 	go r.loop(ctx)
 	return r, nil
 }
@@ -85,6 +92,9 @@ func (r *packageRuntime) stop() error {
 	var errs []error
 	for _, w := range r.running {
 		errs = append(errs, w.stop())
+	}
+	if r.pods != nil {
+		errs = append(errs, r.pods.stop())
 	}
 	r.block.Release()
 	return errors.Join(errs...)
@@ -160,17 +170,20 @@ func (r *packageRuntime) ensure(ctx context.Context, rev pkgv1.PackageRevisionWi
 		r.running[rev.GetName()] = w
 	}
 	w.active = true
+	if r.pods != nil {
+		return r.report(ctx, rev, w, r.pods.serves(ctx, w))
+	}
 	if err := w.ensureProcess(); err != nil {
 		return err
 	}
-	return r.report(ctx, rev, w)
+	return r.report(ctx, rev, w, w.serves(ctx))
 }
 
 // report tells core what its own runtime would: where the certificates are, where a function answers, and whether all is well.
-func (r *packageRuntime) report(ctx context.Context, rev pkgv1.PackageRevisionWithRuntime, w *workload) error {
+func (r *packageRuntime) report(ctx context.Context, rev pkgv1.PackageRevisionWithRuntime, w *workload, problem error) error {
 	condition := pkgv1.RuntimeHealthy()
-	if err := w.serves(ctx); err != nil {
-		condition = pkgv1.RuntimeUnhealthy().WithMessage(err.Error())
+	if problem != nil {
+		condition = pkgv1.RuntimeUnhealthy().WithMessage(problem.Error())
 	}
 	server, clientName := w.serverSecret(), w.clientSecret()
 	known := rev.GetObservedTLSServerSecretName() != nil && *rev.GetObservedTLSServerSecretName() == server
@@ -188,7 +201,6 @@ func (r *packageRuntime) report(ctx context.Context, rev pkgv1.PackageRevisionWi
 
 // address gives away a loopback address that no other lab on this machine uses: the number of a reserved port is in it.
 func (r *packageRuntime) address() netip.Addr {
-	r.given++
 	n := r.block.Number
-	return netip.AddrFrom4([4]byte{127, byte(n >> 8), byte(n), byte(r.given)}) //nolint:gosec // a lab starts a handful
+	return netip.AddrFrom4([4]byte{127, byte(n >> 8), byte(n), byte(r.given.Add(1))}) //nolint:gosec // a lab starts a handful
 }

@@ -8,11 +8,13 @@ import (
 	"net/netip"
 	"path"
 	"path/filepath"
+	"slices"
 	"time"
 
 	pkgv1 "github.com/crossplane/crossplane/apis/v2/pkg/v1"
 	pkgv1beta1 "github.com/crossplane/crossplane/apis/v2/pkg/v1beta1"
 	"github.com/google/go-containerregistry/pkg/name"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -81,21 +83,34 @@ func (r *packageRuntime) prepare(ctx context.Context, rev pkgv1.PackageRevisionW
 	if err := r.route(ctx, w); err != nil {
 		return nil, err
 	}
-	if err := r.identify(ctx, rev, dir); err != nil {
+	template, err := r.deploymentTemplate(ctx, rev)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.identify(ctx, rev, dir, template); err != nil {
 		return nil, err
 	}
 	if err := mountVolume(w.root, secretsPath); err != nil {
 		return nil, err
 	}
 	w.command = w.newCommand(rev, line)
-	if err := r.configure(ctx, rev, w); err != nil {
+	if err := w.configure(template); err != nil {
 		return nil, err
 	}
-	if more := r.o.Environment[w.repository]; more != nil {
-		w.command.Env = append(w.command.Env, more(w.address)...)
+	if r.pods != nil {
+		return w, r.pods.add(ctx, w)
 	}
-	expandArgs(w.command.Args, w.command.Env)
+	w.setEnvironment(r.o)
 	return w, nil
+}
+
+// setEnvironment adds the variables that depend on the address of the workload.
+func (w *workload) setEnvironment(o Options) {
+	if more := o.Environment[w.repository]; more != nil {
+		w.command.Env = slices.Concat(w.command.Env, more(w.address))
+	}
+	w.command.Args = slices.Clone(w.command.Args)
+	expandArgs(w.command.Args, w.command.Env)
 }
 
 // newCommand returns the command of the image with the environment that Crossplane sets.
@@ -118,26 +133,38 @@ func (w *workload) newCommand(rev pkgv1.PackageRevisionWithRuntime, line []strin
 	return c
 }
 
-// configure applies the arguments, the environment and the volume mounts of a DeploymentRuntimeConfig. It ignores the other settings.
-func (r *packageRuntime) configure(ctx context.Context, rev pkgv1.PackageRevisionWithRuntime, w *workload) error {
-	ref := rev.GetRuntimeConfigRef()
+// deploymentTemplate returns the Deployment settings in the DeploymentRuntimeConfig of a revision. They are empty if there are none.
+func (r *packageRuntime) deploymentTemplate(ctx context.Context, rev pkgv1.PackageRevisionWithRuntime) (appsv1.DeploymentSpec, error) {
+	var parent pkgv1.PackageWithRuntime = &pkgv1.Provider{}
+	if _, ok := rev.(*pkgv1.FunctionRevision); ok {
+		parent = &pkgv1.Function{}
+	}
+	// With an external runtime, Crossplane does not copy the reference to the revision.
+	if err := r.kube.Get(ctx, client.ObjectKey{Name: rev.GetLabels()[pkgv1.LabelParentPackage]}, parent); err != nil {
+		return appsv1.DeploymentSpec{}, err
+	}
+	ref := parent.GetRuntimeConfigRef()
 	if ref == nil {
-		return nil
+		return appsv1.DeploymentSpec{}, nil
 	}
 	config := &pkgv1beta1.DeploymentRuntimeConfig{}
-	if err := r.kube.Get(ctx, client.ObjectKey{Name: ref.Name}, config); err != nil {
-		return client.IgnoreNotFound(err) // Core waits for one that is missing, too.
-	}
+	err := r.kube.Get(ctx, client.ObjectKey{Name: ref.Name}, config)
 	if t := config.Spec.DeploymentTemplate; t != nil && t.Spec != nil {
-		for _, c := range t.Spec.Template.Spec.Containers {
-			w.command.Args = append(w.command.Args, c.Args...)
-			for _, env := range c.Env {
-				w.command.Env = append(w.command.Env, env.Name+"="+env.Value)
-			}
-			for _, mount := range c.VolumeMounts {
-				if err := mountVolume(w.root, mount.MountPath); err != nil {
-					return err
-				}
+		return *t.Spec, nil
+	}
+	return appsv1.DeploymentSpec{}, client.IgnoreNotFound(err)
+}
+
+// configure applies the arguments, the environment and the volume mounts of a DeploymentRuntimeConfig.
+func (w *workload) configure(template appsv1.DeploymentSpec) error {
+	for _, c := range template.Template.Spec.Containers {
+		w.command.Args = append(w.command.Args, c.Args...)
+		for _, env := range c.Env {
+			w.command.Env = append(w.command.Env, env.Name+"="+env.Value)
+		}
+		for _, mount := range c.VolumeMounts {
+			if err := mountVolume(w.root, mount.MountPath); err != nil {
+				return err
 			}
 		}
 	}

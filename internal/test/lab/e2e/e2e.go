@@ -66,6 +66,8 @@ type E2E struct {
 	// runs are the versions that machines were upgraded to. They keep their Talos when they are wiped.
 	runs v1alpha1.ClusterVersions
 	flux gitOps
+	// env has further environment variables for commands, and path has further directories for PATH.
+	env, path []string
 	// secrets of the clusters that there were.
 	secrets probe.Secrets
 }
@@ -114,13 +116,20 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 	if err == nil && o.Part == Practice {
 		err = e.waitForUser(ctx)
 	}
+	return e.keepLogsAfter(ctx, err)
+}
+
+// keepLogsAfter saves the logs if err is a failure, and returns err with their location.
+func (e *E2E) keepLogsAfter(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	if unknown := e.secrets.LearnAll(ctx, kube, namespace); unknown != nil {
-		e.sayf("        %v\n", unknown)
+	if e.kube != nil {
+		if unknown := e.secrets.LearnAll(ctx, e.kube, namespace); unknown != nil {
+			e.sayf("        %v\n", unknown)
+		}
 	}
-	dir, kept := l.KeepLogs(e.secrets.Hide)
+	dir, kept := e.lab.KeepLogs(e.secrets.Hide)
 	if kept != nil {
 		return errors.Join(err, kept)
 	}
@@ -133,7 +142,7 @@ func (e *E2E) sayf(format string, args ...any) { probe.Printf(e.out, format, arg
 // died; packages may die and are started again.
 func (e *E2E) await(ctx context.Context, what string, ask func(context.Context) error) error {
 	err := e.lab.Await(ctx, what, patience, ask)
-	if err != nil {
+	if err != nil && e.crossplane != nil {
 		err = errors.Join(err, e.crossplane.Err())
 	}
 	return err

@@ -77,3 +77,12 @@ func nameOf(item any) any {
 func hasName(name any) func(item any) bool {
 	return func(item any) bool { return nameOf(item) == name }
 }
+
+// dropControlPlane removes a control plane whose removal is complete from a spec.
+func dropControlPlane(spec map[string]any, name string) {
+	delete(spec, "removals")
+	if planes, ok := spec["controlPlanes"].(map[string]any); ok {
+		machines, _ := planes["machines"].([]any)
+		planes["machines"] = slices.DeleteFunc(machines, hasName(name))
+	}
+}

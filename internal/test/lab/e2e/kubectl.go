@@ -35,6 +35,7 @@ func (e *E2E) run(ctx context.Context, dir, stdin, program string, args ...strin
 	cmd := newCommand(ctx, program, args...)
 	cmd.Dir, cmd.Stdin = dir, strings.NewReader(stdin)
 	cmd.Env = append(cmd.Environ(), "KUBECONFIG="+e.lab.Kubeconfig, "PATH="+e.userPath()+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	cmd.Env = append(cmd.Env, e.env...)
 	text, err := cmd.CombinedOutput()
 	for line := range strings.Lines(string(text)) {
 		e.sayf("        %s\n", strings.TrimRight(line, "\n"))

@@ -47,7 +47,7 @@ func (e *E2E) readGuide(name, heading string) ([]guideStep, error) {
 		return nil, fmt.Errorf("%s has no section %q", name, heading)
 	}
 	section, _, _ = strings.Cut(section, "\n## ")
-	return parseGuide(strings.ReplaceAll(section, "192.0.2.", "127.10.0."))
+	return parseGuide(strings.ReplaceAll(section, "192.0.2.", strings.TrimSuffix(e.lab.Subnet().Addr().String(), "0")))
 }
 
 // follow runs steps of the manual and compares their output.
@@ -121,5 +121,5 @@ func (e *E2E) waitForUser(ctx context.Context) error {
 
 // userPath returns the directories of the released ichorctl and of the lab's kubectl, in the format of PATH.
 func (e *E2E) userPath() string {
-	return e.workDir() + string(filepath.ListSeparator) + filepath.Dir(e.lab.Kubectl)
+	return strings.Join(append([]string{e.workDir(), filepath.Dir(e.lab.Kubectl)}, e.path...), string(filepath.ListSeparator))
 }

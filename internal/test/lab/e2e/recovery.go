@@ -100,13 +100,7 @@ func (e *E2E) finishRecovery(ctx context.Context) error {
 	if err := e.follow(ctx, accept); err != nil {
 		return err
 	}
-	err = e.editGuideSpec(func(spec map[string]any) {
-		delete(spec, "removals")
-		if planes, ok := spec["controlPlanes"].(map[string]any); ok {
-			machines, _ := planes["machines"].([]any)
-			planes["machines"] = slices.DeleteFunc(machines, hasName(failedMachine))
-		}
-	})
+	err = e.editGuideSpec(func(spec map[string]any) { dropControlPlane(spec, failedMachine) })
 	if err != nil {
 		return err
 	}

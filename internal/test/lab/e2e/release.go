@@ -7,7 +7,11 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 )
+
+// releasing lets one lab at a time build a release, so that the next one finds the objects in the build cache.
+var releasing sync.Mutex
 
 // workDir returns the user's working directory. It is outside the checkout, and contains only the release and the extracted ichorctl.
 func (e *E2E) workDir() string { return filepath.Join(e.lab.Dir, "user") }
@@ -17,6 +21,8 @@ func (e *E2E) registry() string { return e.crossplane.Registry.Address + "/" + o
 
 // buildRelease runs make release for the host platform, pushes the packages to the lab's registry, and extracts ichorctl.
 func (e *E2E) buildRelease(ctx context.Context) error {
+	releasing.Lock()
+	defer releasing.Unlock()
 	if err := os.MkdirAll(e.workDir(), 0o755); err != nil {
 		return fmt.Errorf("cannot create the working directory: %w", err)
 	}

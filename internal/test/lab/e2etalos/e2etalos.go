@@ -61,6 +61,8 @@ type suite struct {
 	namespace string
 	// files is the directory of the configurations and credentials of a cluster that the provider did not create. Otherwise it is empty.
 	files string
+	// cleanups stop the processes that checks have started.
+	cleanups []func() error
 }
 
 // Run starts the lab, runs one scenario and stops the lab. The process must have been started by guest.RunIsolated.
@@ -105,6 +107,9 @@ func Run(ctx context.Context, o Options) (err error) {
 	defer func() { err = errors.Join(err, s.network.Stop()) }()
 	s.guests = s.network.Machines
 	err = probe.RunChecks(ctx, scenario.name, scenario.checks(s), s.out)
+	for _, cleanup := range s.cleanups {
+		err = errors.Join(err, cleanup())
+	}
 	if err != nil {
 		if ctx.Err() == nil { // After a timeout, only the consoles and the logs of the host are available.
 			s.saveMachineLogs(ctx)

@@ -74,35 +74,45 @@ func (s *suite) creationChecks() []probe.Check {
 	}
 }
 
-// applyInitOutput adds the settings of the lab to the output of ichorctl init, and creates the resources that Crossplane would compose.
 func (s *suite) applyInitOutput(ctx context.Context) error {
-	addresses := s.guests[0].Address.String() + "-" + s.guests[len(s.guests)-1].Address.String()
-	manifest, err := s.runCommand(ctx, s.lab.Program("ichorctl"), "init", clusterName,
-		"--machines", addresses, "--vip", guest.VirtualIP.String(), "--kubernetes", talosimage.Kubernetes)
+	t, err := s.initTopology(ctx, "--vip", guest.VirtualIP.String())
 	if err != nil {
 		return err
 	}
-	var t topology.TalosTopology
-	if err := yaml.UnmarshalStrict([]byte(manifest), &t); err != nil {
-		return fmt.Errorf("cannot parse the output of ichorctl init: %w", err)
+	return s.create(ctx, append([]client.Object{s.newProviderConfig()}, s.compose(t)...)...)
+}
+
+// initTopology returns the output of ichorctl init with the settings of the lab.
+func (s *suite) initTopology(ctx context.Context, flags ...string) (*topology.TalosTopology, error) {
+	addresses := s.guests[0].Address.String() + "-" + s.guests[len(s.guests)-1].Address.String()
+	manifest, err := s.runCommand(ctx, s.lab.Program("ichorctl"),
+		append([]string{"init", clusterName, "--machines", addresses, "--kubernetes", talosimage.Kubernetes}, flags...)...)
+	if err != nil {
+		return nil, err
 	}
-	if err := expect("the number of control plane nodes from ichorctl init", len(t.Spec.ControlPlanes.Machines), len(s.guests)); err != nil {
-		return err
+	t := &topology.TalosTopology{}
+	if err := yaml.UnmarshalStrict([]byte(manifest), t); err != nil {
+		return nil, fmt.Errorf("cannot parse the output of ichorctl init: %w", err)
 	}
-	cluster := s.newCluster()
-	settings := cluster.Spec.ForProvider
+	settings := s.newCluster().Spec.ForProvider
 	t.Spec.Network, t.Spec.ConfigPatches = settings.Network, settings.ConfigPatches
 	t.Spec.ConfigPatches = append(t.Spec.ConfigPatches,
 		v1alpha1.ClusterConfigPatch{Scope: v1alpha1.PatchScopeControlPlane, ConfigPatch: v1alpha1.ConfigPatch{Inline: lowLoadPatch}})
+	return t, expect("the number of control plane nodes from ichorctl init", len(t.Spec.ControlPlanes.Machines), len(s.guests))
+}
+
+// compose returns the resources that Crossplane would compose for a topology.
+func (s *suite) compose(t *topology.TalosTopology) []client.Object {
+	cluster := s.newCluster()
 	cluster.Spec.ForProvider = roster.Cluster(t.Spec)
-	objects := []client.Object{s.newProviderConfig(), cluster}
+	objects := []client.Object{cluster}
 	for _, listed := range roster.List(t.Spec) {
 		m := &v1alpha1.TalosMachine{ObjectMeta: s.objectMeta(clusterName + "-" + listed.Name)}
 		m.Spec.ForProvider = listed.Parameters
 		m.Spec.ForProvider.ClusterRef = &v1alpha1.ClusterReference{Name: clusterName}
 		objects = append(objects, m)
 	}
-	return s.create(ctx, objects...)
+	return objects
 }
 
 func (s *suite) listNodesAsInManual(ctx context.Context) error {

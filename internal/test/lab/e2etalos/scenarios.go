@@ -7,6 +7,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
+	"github.com/maesh/provider-ichor/internal/test/lab/tools"
 )
 
 // A scenario is a named sequence of checks. It has its own lab, so it depends on no other scenario.
@@ -26,7 +27,7 @@ type scenario struct {
 var scenarios = []scenario{
 	install, liveChange, networkCut, reboot, rotateCA, restore, kubernetesUpgrade, talosUpgrade, failedInstaller,
 	restoreSurvivor, removal, encryption, sharedHardware, importCluster, contractChanges, contractEtcd,
-	gettingStarted, rollingReboot, replaceHolder, replaceFailed, firewall,
+	gettingStarted, rollingReboot, replaceHolder, replaceFailed, firewall, selfManaged,
 }
 
 // Scenarios returns the names of the scenarios that run by default. They exclude CompleteContract, because two of them cover it.
@@ -41,6 +42,14 @@ func Scenarios() []string {
 // ImageOptions returns the options for the images that the named scenarios need.
 func ImageOptions(names []string) talosimage.Options {
 	return talosimage.Options{Host: guest.Host, NextMinor: slices.Contains(names, talosUpgrade.name)}
+}
+
+// Tools returns the programs that the named scenarios need in addition to the images.
+func Tools(names []string) []tools.Tool {
+	if slices.Contains(names, selfManagedName) {
+		return []tools.Tool{tools.Talosctl, tools.Crossplane}
+	}
+	return nil
 }
 
 func findScenario(name string) (scenario, error) {

@@ -7,8 +7,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httputil"
+	"net/url"
 	"path"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
@@ -26,6 +29,8 @@ type registry struct {
 	layers    map[string]string
 	// hold blocks new layer downloads while it is locked.
 	hold sync.RWMutex
+	// upstream serves the repositories that tags does not have. It may be nil.
+	upstream atomic.Pointer[httputil.ReverseProxy]
 }
 
 func newRegistry(images map[string]talosimage.Image) *registry {
@@ -61,6 +66,11 @@ func (n *Network) SwapImages(a, b string) {
 	r.tags[a], r.tags[b] = r.tags[b], r.tags[a]
 }
 
+// Mirror makes the images of another registry of the lab available to the machines. The address must be in the lab's network namespace.
+func (n *Network) Mirror(address string) {
+	n.registry.upstream.Store(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address}))
+}
+
 // resolve returns the digest for a tag or a digest.
 func (r *registry) resolve(name, reference string) string {
 	r.tagsMu.Lock()
@@ -91,6 +101,10 @@ func (r *registry) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		return
 	}
 	document, ok := r.documents[reference]
+	if upstream := r.upstream.Load(); !ok && upstream != nil {
+		upstream.ServeHTTP(w, request)
+		return
+	}
 	if !ok {
 		http.NotFound(w, request)
 		return
