@@ -51,7 +51,7 @@ func (c *Call) newSnapshotCommand() *cobra.Command {
 	}
 	group.PersistentFlags().StringVar(&f.from, "from", "", "Bucket URL or directory of the snapshot store")
 	get.Flags().StringVar(&f.identity, "identity", "", "File with the age key of an encrypted snapshot")
-	get.Flags().StringVar(&f.secrets, "secrets", "", "Secrets bundle of the cluster; a snapshot of another cluster is then refused")
+	get.Flags().StringVar(&f.secrets, "secrets", "", "Secrets bundle to compare the cluster ID with; a file from talosctl has no ID")
 	get.Flags().StringVarP(&f.file, "output", "o", "", "File to create")
 	group.AddCommand(list, get)
 	return group

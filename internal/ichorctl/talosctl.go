@@ -44,6 +44,7 @@ func printTalosctl(out io.Writer, r preview.Rendering, dir, snapshot string) {
 		p.print(args...)
 	}
 	fmt.Fprintln(out, "# Start etcd on exactly one control plane. The command fails until the machine has booted, so repeat it.")
+	fmt.Fprintln(out, "# If this control plane is down, use another one for -e and -n in both remaining commands.")
 	p.printFor(planes[0], bootstrap...)
 	fmt.Fprintln(out, "# Get a kubeconfig.")
 	p.printFor(planes[0], "kubeconfig", "--merge=false", filepath.Join(dir, string(kubeconfig)))
@@ -54,7 +55,14 @@ func (p talosctlPrinter) printWipe(planes []preview.Config, talosVersion string)
 	for _, m := range planes {
 		p.printFor(m, "etcd", "snapshot", filepath.Join(p.dir, m.Name+".snapshot"))
 	}
-	fmt.Fprintln(p.out, "# Wipe etcd and the pod data on each control plane that responds. Never start another one with its old disk.")
+	fmt.Fprintln(p.out, "# If that fails on a machine that responds, copy its database.")
+	for _, m := range planes {
+		p.printFor(m, "copy", "/var/lib/etcd/member/snap/db", filepath.Join(p.dir, m.Name))
+	}
+	fmt.Fprintln(p.out, "# Wipe each control plane that responds, but only after you have saved its data.")
+	if talos.HasDedicatedVolumes(talosVersion) {
+		fmt.Fprintln(p.out, "# Omit ETCD for a machine that still runs Talos 1.13 or earlier.")
+	}
 	for _, m := range planes {
 		p.printFor(m, "reset", "--graceful=false", "--reboot", "--wait=false",
 			"--system-labels-to-wipe", strings.Join(talos.DataLabels(talosVersion), ","))

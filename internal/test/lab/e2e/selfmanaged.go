@@ -74,7 +74,7 @@ func (s *selfManaged) checks() []probe.Check {
 	}
 	change := probe.Check{Name: "a try during an outage of the Kubernetes API is repeated, and the change completes", Run: s.changeInOutage}
 	if s.size > 1 {
-		all = append(all, probe.Check{Name: "the control plane that runs the provider is replaced", Run: s.replaceOwnMachine})
+		all = append(all, probe.Check{Name: "a control plane that runs a provider replica is replaced", Run: s.replaceOwnMachine})
 		change = probe.Check{Name: "a change that restarts the API servers completes", Run: s.changeLive}
 	}
 	return append(all,

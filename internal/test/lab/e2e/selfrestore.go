@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"time"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,7 @@ kubectl create configmap after`, key.Recipient(), s.store.Endpoint, snapshotBuck
 	return err
 }
 
-// restore loses the disks of a majority, and follows the manual. The snapshot has an older topology, which must not reach a machine.
+// restore loses a majority of the machines, and follows the manual. The snapshot has an older topology, which must not reach a machine.
 func (s *selfManaged) restore(ctx context.Context) error {
 	steps, err := s.readGuide(selfManagedPage, "Restore the cluster")
 	if err != nil {
@@ -61,12 +62,12 @@ func (s *selfManaged) restore(ctx context.Context) error {
 		func(context.Context) error { return os.RemoveAll(filepath.Dir(s.lab.Kubeconfig)) },
 		func(ctx context.Context) error { return s.follow(ctx, steps[:1]) },
 		func(ctx context.Context) error { return s.runPrinted(ctx, steps[1], applies) },
-		func(ctx context.Context) (err error) {
-			s.lab.Kubeconfig = filepath.Join(s.workDir(), "recovery", "kubeconfig")
-			from, err = s.lab.Fleet.LastCall(ctx)
-			return err
-		},
+		func(ctx context.Context) (err error) { from, err = s.lab.Fleet.LastCall(ctx); return err },
 		func(ctx context.Context) error { return s.follow(ctx, steps[2:3]) },
+		func(ctx context.Context) error {
+			s.lab.Kubeconfig = filepath.Join(s.workDir(), "recovery", "kubeconfig") // The step has exported it.
+			return s.awaitOutdatedLeader(ctx)
+		},
 		func(context.Context) error { return s.crossplane.KillCore() }, // Core has no pod that the next step could delete.
 		func(ctx context.Context) error { return s.follow(ctx, steps[3:]) },
 		s.until("the provider has observed the restored cluster", s.isRestored),
@@ -74,7 +75,19 @@ func (s *selfManaged) restore(ctx context.Context) error {
 		func(ctx context.Context) error { return probe.Untouched(ctx, s.lab.Fleet, "", from) })
 }
 
-// loseQuorum gives a majority of the control planes empty disks, and returns them in maintenance mode.
+// awaitOutdatedLeader waits until the provider has run with the resources of the snapshot, so that only the pause protects the machines.
+func (s *selfManaged) awaitOutdatedLeader(ctx context.Context) error {
+	restored := time.Now()
+	err := s.await(ctx, "a provider replica leads", func(ctx context.Context) error {
+		if lease, err := s.leader(ctx); err != nil || lease.RenewTime.Time.Before(restored) {
+			return errors.Join(err, errors.New("the Lease is that of the snapshot"))
+		}
+		return nil
+	})
+	return errors.Join(err, lab.Pause(ctx, 2*poll))
+}
+
+// loseQuorum replaces the hardware of a majority of the control planes, and updates the topology file as the manual describes.
 func (s *selfManaged) loseQuorum(ctx context.Context) ([]lab.Machine, error) {
 	machines, err := s.lab.Fleet.Machines(ctx)
 	if err != nil {
@@ -82,15 +95,13 @@ func (s *selfManaged) loseQuorum(ctx context.Context) ([]lab.Machine, error) {
 	}
 	lost := slices.DeleteFunc(machines, func(m lab.Machine) bool { return m.Stage == probe.StageMaintenance })[s.size/2:]
 	for _, m := range lost {
-		err = errors.Join(err, s.lab.Fleet.Lose(ctx, m.Name))
+		err = errors.Join(err, s.lab.Fleet.Destroy(ctx, m.Name))
 	}
 	for _, m := range lost {
-		err = errors.Join(err, s.lab.Fleet.SetPower(ctx, m.Name, true), s.await(ctx, "the machine is blank", func(ctx context.Context) error {
-			if now, err := s.lab.Fleet.At(ctx, m.Address); err != nil || now.Stage != probe.StageMaintenance {
-				return errors.Join(err, fmt.Errorf("%s is in stage %q", m.Name, now.Stage))
-			}
-			return nil
-		}), s.lab.Fleet.KeepDisk(ctx, m.Name))
+		added, addErr := s.lab.Fleet.Add(ctx, lab.MachineSpec{Name: "new-" + m.Name, Address: m.Address})
+		err = errors.Join(err, addErr, s.mergeIntoGuideSpec(fmt.Sprintf(
+			"controlPlanes: {machines: [{name: %s, uuid: %q, install: {disk: /dev/sda, diskSelector: null}}]}",
+			strings.TrimPrefix(m.Hostname, guideCluster+"-"), added.UUID)))
 	}
 	return lost, err
 }
