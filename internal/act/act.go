@@ -24,8 +24,8 @@ type Target struct {
 	By facts.Disruption
 	// ID is the UID of its TalosMachine.
 	ID facts.MachineID
-	// Name is the name of its TalosMachine, for messages.
-	Name string
+	// Name is the name of its TalosMachine, for messages. Namespace selects the capacity for background calls.
+	Name, Namespace string
 	// UUID is the SMBIOS UUID that the machine must report. HardwareAddress is the MAC address that it must have, or empty.
 	UUID, HardwareAddress string
 	// BootID is the boot ID of the machine when the step was decided, or empty if it is unknown.

@@ -9,10 +9,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// maxBackground limits the number of concurrent background calls. Each cluster has one disruption at a time, so this is in effect a
-// number of clusters. A call above the limit waits for a later reconcile.
-const maxBackground = 64
-
 // A Call identifies a call that outlasts a reconcile. Step is the step that it executes, and With distinguishes calls of the same step.
 type Call struct {
 	Step step.Step
@@ -28,11 +24,17 @@ type Background struct {
 
 	mu      sync.Mutex
 	stopped bool
-	running map[string]Call
+	running map[string]runningCall
 	ended   map[string]outcome
 	// cleanups holds the functions that run when the running call for a key has ended.
 	cleanups map[string][]func()
 	calls    sync.WaitGroup
+}
+
+type runningCall struct {
+	Call
+
+	owner Owner
 }
 
 type outcome struct {
@@ -43,24 +45,19 @@ type outcome struct {
 // NewBackground returns an empty Background. The caller must add it to a manager or call Stop.
 func NewBackground() *Background {
 	ctx, cancel := context.WithCancel(context.Background())
-	return &Background{base: ctx, cancel: cancel, running: map[string]Call{}, ended: map[string]outcome{}, cleanups: map[string][]func(){}}
+	return &Background{
+		base: ctx, cancel: cancel, running: map[string]runningCall{}, ended: map[string]outcome{}, cleanups: map[string][]func(){},
+	}
 }
 
 // Running reports whether a call for this key is running.
 func (b *Background) Running(key string) bool { return b.Current(key) != Call{} }
 
-// Busy reports whether so many calls are running that the remaining capacity is reserved for calls that hold a lock.
-func (b *Background) Busy() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return len(b.running) >= maxBackground/2
-}
-
 // Current returns the running call for this key, or the zero Call.
 func (b *Background) Current(key string) Call {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.running[key]
+	return b.running[key].Call
 }
 
 // stepByPrefix returns the step of a running call whose key has this prefix, or an empty step.
@@ -83,15 +80,15 @@ func (b *Background) Last(key string) (Call, error) {
 	return last.call, last.err
 }
 
-// Go starts fn and returns true. It returns false if a call for this key is already running, the limit is reached, or Background is
-// stopped.
-func (b *Background) Go(key string, c Call, fn func(ctx context.Context) error) bool {
+// Go starts fn and returns true. It returns false if a call for this key is already running, the owner has reached a limit, or
+// Background is stopped.
+func (b *Background) Go(o Owner, key string, c Call, fn func(ctx context.Context) error) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if _, ok := b.running[key]; ok || b.stopped || len(b.running) >= maxBackground {
+	if _, ok := b.running[key]; ok || b.stopped || b.isFull(o) {
 		return false
 	}
-	b.running[key] = c
+	b.running[key] = runningCall{c, o}
 	delete(b.ended, key)
 	b.calls.Go(func() { b.finish(key, outcome{c, fn(b.base)}) })
 	return true

@@ -59,7 +59,9 @@ func identityOf(m facts.Machine) Target {
 
 func (j Job) target() Target {
 	t := identityOf(j.Target)
-	t.By = j.By
+	if t.By = j.By; j.Object != nil {
+		t.Namespace = j.Object.GetNamespace()
+	}
 	if live, ok := j.Target.Live.Get(); ok {
 		t.BootID, _ = live.BootID.Get()
 	}

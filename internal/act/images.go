@@ -29,7 +29,8 @@ func (a *Actor) FetchImages(ctx context.Context, t Target, c Clients, address st
 		a.background.Forget(key)
 		return true, nil
 	}
-	if a.background.Running(key) || a.background.Busy() {
+	owner := Owner{Pool: Pulls, Namespace: t.Namespace}
+	if a.background.Running(key) || a.background.IsFull(owner) {
 		return false, nil
 	}
 	m := c.Session(address)
@@ -37,7 +38,7 @@ func (a *Actor) FetchImages(ctx context.Context, t Target, c Clients, address st
 	if err := verifyIdentity(ctx, t, m); err != nil {
 		return false, fmt.Errorf("cannot pull images on %q: %w", t.Name, err)
 	}
-	a.background.Go(key, call, func(ctx context.Context) error {
+	a.background.Go(owner, key, call, func(ctx context.Context) error {
 		for store, images := range map[talos.ImageStore][]string{talos.PodImages: i.Pods, talos.SystemImages: i.System} {
 			for _, image := range images {
 				if err := m.PullImage(ctx, image, store); err != nil {

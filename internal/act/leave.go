@@ -28,7 +28,8 @@ func (a *Actor) leaveEtcd(ctx context.Context, lock Lock, d step.Act, t Target, 
 
 // inBackground starts a background call and renews the lock while the call runs.
 func (a *Actor) inBackground(lock Lock, t Target, c Call, fn func(ctx context.Context) error) error {
-	started := a.background.Go(t.By.String(), c, func(ctx context.Context) error { return lock.RenewWhile(ctx, fn) })
+	owner := Owner{Pool: Steps, Namespace: t.Namespace}
+	started := a.background.Go(owner, t.By.String(), c, func(ctx context.Context) error { return lock.RenewWhile(ctx, fn) })
 	if !started && !a.Running(t.By) {
 		return fmt.Errorf("cannot %s %q: too many background calls are running", c.Step, t.Name)
 	}

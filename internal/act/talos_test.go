@@ -172,7 +172,7 @@ func TestWipeLabels(t *testing.T) {
 func TestBackgroundRunsEachOnce(t *testing.T) {
 	b := NewBackground()
 	begun, ended := make(chan struct{}), make(chan struct{})
-	if !b.Go("a", Call{Step: step.LeaveEtcd}, func(ctx context.Context) error {
+	if !b.Go(Owner{}, "a", Call{Step: step.LeaveEtcd}, func(ctx context.Context) error {
 		close(begun)
 		<-ctx.Done()
 		close(ended)
@@ -181,7 +181,7 @@ func TestBackgroundRunsEachOnce(t *testing.T) {
 		t.Fatal("a call was not begun")
 	}
 	<-begun
-	if b.Go("a", Call{Step: step.Reboot}, func(context.Context) error { t.Error("a second call was begun"); return nil }) {
+	if b.Go(Owner{}, "a", Call{Step: step.Reboot}, func(context.Context) error { t.Error("a second call was begun"); return nil }) {
 		t.Error("a second call for the same machine was accepted")
 	}
 	if b.Current("a").Step != step.LeaveEtcd || b.Running("b") {
@@ -196,21 +196,8 @@ func TestBackgroundRunsEachOnce(t *testing.T) {
 	if b.Running("a") {
 		t.Error("a call that has ended is remembered")
 	}
-	if b.Go("b", Call{Step: step.LeaveEtcd}, func(context.Context) error { return nil }) {
+	if b.Go(Owner{}, "b", Call{Step: step.LeaveEtcd}, func(context.Context) error { return nil }) {
 		t.Error("a call was begun after everything was stopped")
-	}
-}
-
-func TestBackgroundIsBounded(t *testing.T) {
-	b := NewBackground()
-	t.Cleanup(b.Stop)
-	for i := range maxBackground {
-		if !b.Go(string(rune('A'+i)), Call{Step: step.LeaveEtcd}, func(ctx context.Context) error { <-ctx.Done(); return nil }) {
-			t.Fatalf("call %d was not begun", i)
-		}
-	}
-	if b.Go("one more", Call{Step: step.LeaveEtcd}, func(context.Context) error { return nil }) {
-		t.Error("there is no bound")
 	}
 }
 
@@ -218,7 +205,7 @@ func TestBackgroundClearsFailureAfterSuccess(t *testing.T) {
 	b := NewBackground()
 	t.Cleanup(b.Stop)
 	for _, want := range []error{errBoom, nil} {
-		if !b.Go("a", Call{Step: step.LeaveEtcd}, func(context.Context) error { return want }) {
+		if !b.Go(Owner{}, "a", Call{Step: step.LeaveEtcd}, func(context.Context) error { return want }) {
 			t.Fatal("a call was not begun")
 		}
 		b.calls.Wait()
@@ -234,7 +221,7 @@ func TestBackgroundDropsResultsOfReleasedObject(t *testing.T) {
 	t.Cleanup(b.Stop)
 	end := make(chan struct{})
 	for _, key := range []string{"TalosMachine/one removal", "images of one", "TalosMachine/two removal"} {
-		if !b.Go(key, Call{Step: step.LeaveEtcd}, func(context.Context) error { <-end; return errBoom }) {
+		if !b.Go(Owner{}, key, Call{Step: step.LeaveEtcd}, func(context.Context) error { <-end; return errBoom }) {
 			t.Fatal("a call was not begun")
 		}
 	}
@@ -267,7 +254,7 @@ func TestLeaveAboveConcurrencyLimitFails(t *testing.T) {
 func TestLeaveIsNotRepeatedWhileItRuns(t *testing.T) {
 	a, l := newTestActor(t), &ledger{}
 	release := make(chan struct{})
-	a.background.Go(target.By.String(), Call{Step: step.LeaveEtcd}, func(context.Context) error { <-release; return nil })
+	a.background.Go(Owner{}, target.By.String(), Call{Step: step.LeaveEtcd}, func(context.Context) error { <-release; return nil })
 	err := a.leaveEtcd(context.Background(), &fakeLock{ledger: l}, grant("step"), target, &fakeMachine{ledger: l, uuid: uuid})
 	close(release)
 	if err != nil || len(l.calls) > 0 {

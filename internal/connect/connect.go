@@ -60,9 +60,8 @@ type Connector struct {
 	clock  clock.PassiveClock
 	reads  consistent.Reads[accessKey, *Access]
 
-	// identity and uploads are shared by the snapshot stores of all clusters.
+	// identity is shared by the snapshot stores of all clusters.
 	identity *snapshotstore.PodIdentity
-	uploads  snapshotstore.Uploads
 
 	mu     sync.Mutex
 	opened map[types.UID]*Access

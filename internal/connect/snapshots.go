@@ -54,7 +54,7 @@ func (c *Connector) Snapshots(ctx context.Context, cluster *v1alpha1.TalosCluste
 		if err != nil {
 			return nil, err
 		}
-		return snapshotstore.NewRepository(bucket, folder, keys).WithUploads(&c.uploads, cluster.GetNamespace()), nil
+		return snapshotstore.NewRepository(bucket, folder, keys), nil
 	case ref.Kind != v1alpha1.ClusterProviderConfigKind:
 		return nil, errors.New("only a ClusterProviderConfig can store snapshots in a local directory of the provider")
 	}

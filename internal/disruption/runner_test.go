@@ -386,7 +386,7 @@ func TestRun(t *testing.T) {
 		"Underway": {
 			reason: "While a long call runs, nothing else is done to the machine, and nobody is asked.",
 			before: func(w *world) {
-				w.background.Go(w.work.Disruption().String(), act.Call{Step: step.LeaveEtcd}, func(ctx context.Context) error {
+				w.background.Go(act.Owner{}, w.work.Disruption().String(), act.Call{Step: step.LeaveEtcd}, func(ctx context.Context) error {
 					<-ctx.Done()
 					return nil
 				})

@@ -79,20 +79,11 @@ type Repository struct {
 	store  Store
 	folder string
 	keys   Keys
-
-	uploads *Uploads
-	tenant  string
 }
 
 // NewRepository returns a Repository that stores snapshots in a folder of a Store.
 func NewRepository(s Store, folder string, k Keys) *Repository {
-	return &Repository{store: s, folder: folder, keys: k, uploads: &Uploads{}}
-}
-
-// WithUploads makes the Repository share an upload limit with other repositories, and returns the Repository.
-func (k *Repository) WithUploads(u *Uploads, tenant string) *Repository {
-	k.uploads, k.tenant = u, tenant
-	return k
+	return &Repository{store: s, folder: folder, keys: k}
 }
 
 const (
@@ -121,10 +112,6 @@ func (k *Repository) file(s Snapshot) string {
 
 // Take stores the etcd snapshot that read writes and verifies its checksum. It returns s with the size, checksum and encryption set.
 func (k *Repository) Take(ctx context.Context, s Snapshot, read func(ctx context.Context, to io.Writer) error) (Snapshot, error) {
-	if err := k.uploads.start(ctx, k.tenant); err != nil { // Wait first, so that no etcd stream is open during the wait.
-		return s, fmt.Errorf("cannot store snapshot %q: %w", s.Name, err)
-	}
-	defer k.uploads.finish(k.tenant)
 	s.Encrypted = k.keys.hasRecipients()
 	checksum := newTrailer()
 	uploaded, err := k.put(ctx, k.file(s), func(ctx context.Context, to io.Writer) error {

@@ -89,9 +89,12 @@ func (p *reconcileState) saveNext(
 	if !p.copyRuns {
 		s := p.describeCopy(cluster, source, len(r.Copies)+1)
 		s.Copy.Foreign = etcd.HasOldData(f, source.Machine)
-		p.background.Go(p.copyKey(), call, func(ctx context.Context) error {
+		save := func(ctx context.Context) error {
 			return saveCopy(ctx, keeper, clients.Machine(source.Machine.Address), source, s)
-		})
+		}
+		if !p.startTransfer(act.Restores, p.copyKey(), call, save) && failure == nil {
+			return reconcile.Result{RequeueAfter: p.wait}, nil
+		}
 	}
 	if failure != nil && last == call {
 		return p.markStepFailed(failure), p.releaseUnusedLocks(ctx)

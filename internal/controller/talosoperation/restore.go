@@ -201,8 +201,8 @@ func (p *reconcileState) verifySnapshot(keeper *snapshotstore.Repository, s snap
 	case failure != nil:
 		p.background.Forget(by) // The next reconcile retries.
 		return false, failure
-	default:
-		p.background.Go(by, call, func(ctx context.Context) error { return keeper.Read(ctx, s, io.Discard) })
+	case !p.startTransfer(act.Restores, by, call, func(ctx context.Context) error { return keeper.Read(ctx, s, io.Discard) }):
+		return false, nil
 	}
 	p.markRunning("Verifying snapshot " + s.Name)
 	return false, nil

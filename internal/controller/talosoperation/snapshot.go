@@ -107,11 +107,11 @@ func (p *reconcileState) startSnapshot(
 	if operation.HasOneServingCluster(f) && restore.SourceOf(f, m).Serves {
 		s.Revision, s.WrittenAt = etcdRevision(ctx, clients), s.TakenAt
 	}
-	p.background.Go(by, act.Call{Step: step.Snapshot, With: m.Name}, func(ctx context.Context) error {
-		return storeSnapshot(ctx, keeper, clients.Machine(m.Address), s)
-	})
 	p.markPlanned(nil)
-	p.markRunning("Taking an etcd snapshot from " + m.Name)
+	store := func(ctx context.Context) error { return storeSnapshot(ctx, keeper, clients.Machine(m.Address), s) }
+	if p.startTransfer(act.Snapshots, by, act.Call{Step: step.Snapshot, With: m.Name}, store) {
+		p.markRunning("Taking an etcd snapshot from " + m.Name)
+	}
 	return reconcile.Result{RequeueAfter: p.wait}, nil
 }
 

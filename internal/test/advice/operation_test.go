@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"context"
 	"slices"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -9,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/act"
 )
 
 // operate asks for an operation on machines of the cluster.
@@ -290,6 +292,18 @@ var operationStories = []story{
 		},
 		told: saidBy("nightly"), ends: succeeded("nightly"),
 		ways: []follow{{words: "set spec.snapshots of the ProviderConfig", do: func(w *world, _ string) { w.keepSnapshots(w.t.TempDir()) }}},
+	},
+	{
+		name: "SnapshotWithoutCapacity",
+		begin: func(w *world) {
+			w.grown(1, "cp-1")
+			w.keepSnapshots(w.t.TempDir())
+			w.background.Go(act.Owner{Pool: act.Snapshots, Namespace: namespace, Cluster: cluster}, "slow", act.Call{With: "slow"},
+				func(ctx context.Context) error { <-ctx.Done(); return nil })
+			w.operate("nightly", v1alpha1.OperationSnapshot, func(s *v1alpha1.TalosOperationSpec) { s.Targets = v1alpha1.OperationTargets{} })
+		},
+		told: saidBy("nightly"), ends: succeeded("nightly"),
+		ways: []follow{{words: "Resumes automatically when one of them ends", do: func(w *world, _ string) { w.restart() }}},
 	},
 	{
 		name: "SnapshotOfNobody",
