@@ -2,6 +2,7 @@ package connect
 
 import (
 	"crypto/x509"
+	"errors"
 	"io"
 	"log"
 	"net"
@@ -11,7 +12,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 )
@@ -93,5 +96,22 @@ func TestClosedConnectionFailsQuickly(t *testing.T) {
 	_, err = kube.CoreV1().Nodes().List(t.Context(), metav1.ListOptions{})
 	if err == nil || connections.Load() > 2 {
 		t.Errorf("got the error %v after %d connections, want an error after at most 2", err, connections.Load())
+	}
+}
+
+func TestResponseLimit(t *testing.T) {
+	const list = `{"apiVersion":"v1","kind":"ConfigMapList","items":[]}`
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write([]byte(list))
+	}))
+	defer server.Close()
+	objects := dynamic.NewForConfigOrDie(&rest.Config{Host: server.URL, Transport: restrictedTransport{server.Client().Transport}})
+	for limit, isRefused := range map[int]bool{len(list): false, len(list) - 1: true} {
+		_, err := objects.Resource(corev1.SchemeGroupVersion.WithResource("configmaps")).
+			List(WithResponseLimit(t.Context(), int64(limit)), metav1.ListOptions{})
+		if errors.As(err, new(*http.MaxBytesError)) != isRefused || (err != nil) != isRefused {
+			t.Errorf("limit %d: got %v", limit, err)
+		}
 	}
 }

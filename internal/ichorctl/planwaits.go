@@ -54,5 +54,5 @@ func (c *Call) firstFailedCheck(ctx context.Context, key types.NamespacedName) (
 	if err != nil {
 		return "", err
 	}
-	return survey.FirstFailedCheck(ctx, w, w, cluster.Spec.ForProvider.Rollout.Checks), nil
+	return survey.FirstFailedCheck(ctx, w, w, cluster), nil
 }

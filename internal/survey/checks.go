@@ -2,7 +2,9 @@ package survey
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -13,11 +15,17 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/spec"
 )
 
-// maxCheckedObjects limits the number of objects per rollout check, because they are read again before each machine is updated.
-const maxCheckedObjects = 500
+const (
+	// maxCheckedObjects limits the number of objects per rollout check, because they are read again before each machine is updated.
+	maxCheckedObjects = 500
+	// checkPageObjects and checkPageBytes limit one response. The largest object that etcd stores by default fits on its own.
+	checkPageObjects = 20
+	checkPageBytes   = 2 << 20
+)
 
 // An ObjectSource provides the dynamic client of a workload cluster.
 type ObjectSource interface {
@@ -26,26 +34,32 @@ type ObjectSource interface {
 
 // FirstFailedCheck describes the first rollout check that fails, or returns an empty string if all succeed. A check that cannot be
 // evaluated counts as failed.
-func FirstFailedCheck(ctx context.Context, a ObjectSource, kube kubernetes.Interface, checks []v1alpha1.RolloutCheck) string {
-	for _, c := range checks {
-		objects, err := listCheckedObjects(ctx, a, kube, c)
+func FirstFailedCheck(ctx context.Context, a ObjectSource, kube kubernetes.Interface, cluster *v1alpha1.TalosCluster) string {
+	for _, c := range cluster.Spec.ForProvider.Rollout.Checks {
+		why := ""
+		objects, err := checkedResource(a, kube, c)
+		if err == nil {
+			err = runningChecks.start(ctx, cluster.GetNamespace())
+		}
+		if err == nil {
+			why, err = evaluatePages(connect.WithResponseLimit(ctx, checkPageBytes), objects, c)
+			runningChecks.finish(cluster.GetNamespace())
+		}
+		if errors.As(err, new(*http.MaxBytesError)) {
+			err = fmt.Errorf("a page of up to %d objects is larger than %d MiB; specify a name", checkPageObjects, checkPageBytes>>20)
+		}
 		if err != nil {
 			return fmt.Sprintf("cannot read %s %s: %v", c.APIVersion, c.Kind, err)
 		}
-		if why := spec.EvaluateCheck(ctx, c, objects); why != "" {
+		if why != "" {
 			return why
 		}
 	}
 	return ""
 }
 
-// listCheckedObjects reads the objects that a check selects.
-func listCheckedObjects(
-	ctx context.Context,
-	a ObjectSource,
-	kube kubernetes.Interface,
-	c v1alpha1.RolloutCheck,
-) ([]unstructured.Unstructured, error) {
+// checkedResource returns the client for the kind and the namespace of a check.
+func checkedResource(a ObjectSource, kube kubernetes.Interface, c v1alpha1.RolloutCheck) (dynamic.ResourceInterface, error) {
 	version, err := schema.ParseGroupVersion(c.APIVersion)
 	if err != nil {
 		return nil, err
@@ -57,23 +71,35 @@ func listCheckedObjects(
 	// Require the list verb to skip subresources, such as deployments/scale, which are also listed with a kind.
 	i := slices.IndexFunc(served.APIResources, func(r metav1.APIResource) bool { return r.Kind == c.Kind && slices.Contains(r.Verbs, "list") })
 	if i < 0 {
-		return nil, fmt.Errorf("the cluster does not serve this kind")
+		return nil, errors.New("the cluster does not serve this kind")
 	}
 	objects, err := a.Objects()
 	if err != nil {
 		return nil, err
 	}
-	options := metav1.ListOptions{Limit: maxCheckedObjects}
+	return objects.Resource(version.WithResource(served.APIResources[i].Name)).Namespace(c.Namespace), nil
+}
+
+// evaluatePages evaluates a check on one page at a time, and returns why it fails.
+func evaluatePages(ctx context.Context, objects dynamic.ResourceInterface, c v1alpha1.RolloutCheck) (string, error) {
+	options := metav1.ListOptions{Limit: checkPageObjects}
 	if c.Name != "" {
 		options.FieldSelector = fields.OneTermEqualSelector(metav1.ObjectNameField, c.Name).String()
 	}
-	list, err := objects.Resource(version.WithResource(served.APIResources[i].Name)).Namespace(c.Namespace).List(ctx, options)
-	if err != nil {
-		return nil, err
+	why := spec.EvaluateCheck(ctx, c, nil)
+	for range maxCheckedObjects / checkPageObjects {
+		list, err := objects.List(ctx, options)
+		if err != nil {
+			return "", err
+		}
+		// Some API servers ignore field selectors.
+		page := slices.DeleteFunc(list.Items, func(o unstructured.Unstructured) bool { return c.Name != "" && o.GetName() != c.Name })
+		if len(page) > 0 {
+			why = spec.EvaluateCheck(ctx, c, page)
+		}
+		if options.Continue = list.GetContinue(); options.Continue == "" || (why != "" && len(page) > 0) {
+			return why, nil
+		}
 	}
-	if list.GetContinue() != "" {
-		return nil, fmt.Errorf("more than %d objects match; specify a name or a namespace", maxCheckedObjects)
-	}
-	// Some API servers ignore field selectors.
-	return slices.DeleteFunc(list.Items, func(o unstructured.Unstructured) bool { return c.Name != "" && o.GetName() != c.Name }), nil
+	return "", fmt.Errorf("more than %d objects match; specify a name or a namespace", maxCheckedObjects)
 }

@@ -3,6 +3,7 @@ package survey
 import (
 	"context"
 	"errors"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/dynamic"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	kubefake "k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
@@ -18,6 +20,55 @@ import (
 )
 
 var errNoKubernetes = errors.New("no route to host")
+
+// pages serves one page for each object, which is empty for nil. Without objects, the response exceeds the limit.
+func pages(all ...runtime.Object) func(*fakeAccess) {
+	return func(a *fakeAccess) { a.objects = pagedClient{pages: all} }
+}
+
+type pagedClient struct {
+	dynamic.NamespaceableResourceInterface
+
+	pages []runtime.Object
+}
+
+func (c pagedClient) Resource(schema.GroupVersionResource) dynamic.NamespaceableResourceInterface {
+	return c
+}
+func (c pagedClient) Namespace(string) dynamic.ResourceInterface { return c }
+
+func (c pagedClient) List(_ context.Context, o metav1.ListOptions) (*unstructured.UnstructuredList, error) {
+	if len(c.pages) == 0 {
+		return nil, &http.MaxBytesError{}
+	}
+	list := &unstructured.UnstructuredList{}
+	if u, ok := c.pages[len(o.Continue)].(*unstructured.Unstructured); ok {
+		list.Items = append(list.Items, *u)
+	}
+	if len(o.Continue) < len(c.pages)-1 {
+		list.SetContinue(o.Continue + "x")
+	}
+	return list, nil
+}
+
+func TestChecksAreLimited(t *testing.T) {
+	slots := &checkSlots{}
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	started := ""
+	for _, namespace := range "aaabbbcccddde" {
+		if slots.start(ended, string(namespace)) == nil {
+			started += string(namespace)
+		}
+	}
+	if started != "aabbccdd" {
+		t.Errorf("the checks of %q started, want two for each of four namespaces", started)
+	}
+	go slots.finish("a")
+	if err := slots.start(t.Context(), "e"); err != nil {
+		t.Error(err)
+	}
+}
 
 func TestChecks(t *testing.T) {
 	ceph := func(namespace, health string) runtime.Object {
@@ -49,7 +100,11 @@ func TestChecks(t *testing.T) {
 			},
 			want: "more than 500",
 		},
-		"NothingToCheck": {check: func(c *v1alpha1.RolloutCheck) { *c = v1alpha1.RolloutCheck{} }},
+		"TooLarge":         {access: pages(), want: "larger than 2 MiB"},
+		"FailsOnLaterPage": {access: pages(ceph("good", "HEALTH_OK"), nil, ceph("bad", "HEALTH_WARN")), want: "is not true for CephCluster bad/ceph"},
+		"FailsOnFirstPage": {access: pages(ceph("bad", "HEALTH_WARN"), ceph("good", "HEALTH_OK")), want: "is not true for CephCluster bad/ceph"},
+		"EmptyLastPage":    {access: pages(ceph("good", "HEALTH_OK"), nil)},
+		"NothingToCheck":   {check: func(c *v1alpha1.RolloutCheck) { *c = v1alpha1.RolloutCheck{} }},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -93,7 +93,7 @@ func readNodes(ctx context.Context, a Access, c *v1alpha1.TalosCluster, from nod
 			return nodeReader{why: "cannot list the Nodes of the cluster: " + stableErrorText(err)}
 		}
 	}
-	r.failedCheck = FirstFailedCheck(ctx, a, kube, c.Spec.ForProvider.Rollout.Checks)
+	r.failedCheck = FirstFailedCheck(ctx, a, kube, c)
 	return r
 }
 
