@@ -198,6 +198,7 @@ func TestTargetIsTheRecordedMachine(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			j, _ := newJob(nil)
 			tc.change(&j.Target)
+			tc.want.Namespace = "metal"
 			if diff := cmp.Diff(tc.want, j.target()); diff != "" {
 				t.Errorf("\n%s\n-want, +got:\n%s", tc.reason, diff)
 			}
