@@ -121,7 +121,9 @@ func TestUpdatesOfUnapprovedMachines(t *testing.T) {
 		"ForbiddenWhileDeleting":  {[]change{deleting}, moveTo("192.0.2.1"), "MachineNotAllowed"},
 		"ApprovalOfADuplicate":    {[]change{duplicate}, approve, "is already used by TalosMachine victim/cp-1"},
 		"FinalizerOfADuplicate":   {[]change{deleting, duplicate}, func(m *v1alpha1.TalosMachine) { m.SetFinalizers(nil) }, "<nil>"},
-		"CorrectionDuringRemoval": {[]change{approve, deleting}, moveTo("192.0.2.1"), "<nil>"},
+		"CorrectionDuringRemoval": {[]change{approve, deleting}, moveTo("10.9.9.9"), "<nil>"},
+		"DuplicateDuringRemoval":  {[]change{approve, deleting}, duplicate, "is already used by TalosMachine victim/cp-1"},
+		"ForbiddenDuringRemoval":  {[]change{approve, deleting}, moveTo("192.0.2.1"), "MachineNotAllowed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			unapproved := func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Approved = false }

@@ -32,7 +32,7 @@ func (v *policyValidator) ValidateCreate(ctx context.Context, m *v1alpha1.TalosM
 
 // ValidateUpdate rejects a change of an address or a pin that violates a machine policy.
 func (v *policyValidator) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
-	if identify.Of(before.Spec.ForProvider) != identify.Of(m.Spec.ForProvider) && !isBeingRemoved(before) {
+	if identify.Of(before.Spec.ForProvider) != identify.Of(m.Spec.ForProvider) {
 		if err := v.check(ctx, m); err != nil {
 			return nil, err
 		}

@@ -43,13 +43,10 @@ func (v *machineValidator) ValidateCreate(ctx context.Context, m *v1alpha1.Talos
 	return v.validateConfig(ctx, nil, m)
 }
 
-// ValidateUpdate runs the same checks as ValidateCreate, and rejects the approval of a duplicate. It admits every change to an approved
-// machine that is being deleted, so that a removal can always be corrected.
+// ValidateUpdate runs the same checks as ValidateCreate, and rejects the approval of a duplicate. It does not validate the
+// configuration of an approved machine that is being deleted, so that a removal can always be corrected.
 func (v *machineValidator) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	a, b := before.Spec.ForProvider, m.Spec.ForProvider
-	if isBeingRemoved(before) {
-		return nil, nil
-	}
 	if a.Address != b.Address || a.MaintenanceAddress != b.MaintenanceAddress || a.UUID != b.UUID || a.HardwareAddress != b.HardwareAddress ||
 		a.Approved != b.Approved {
 		corrected := m
@@ -61,6 +58,9 @@ func (v *machineValidator) ValidateUpdate(ctx context.Context, before, m *v1alph
 		if err := v.validate(ctx, corrected); err != nil {
 			return nil, err
 		}
+	}
+	if isBeingRemoved(before) {
+		return nil, nil
 	}
 	return v.validateConfig(ctx, before, m)
 }
