@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -149,8 +150,12 @@ func (s *selfManaged) installInside(ctx context.Context) error {
 		return err
 	}
 	config.QPS = -1
+	env := environment(Whole)
+	if usual := env[providerPackage]; s.size > 1 { // A longer try timeout lets an API server restart while three others keep the host busy.
+		env[providerPackage] = func(pod netip.Addr) []string { return append(usual(pod), "PROVIDER_ICHOR_WAIT="+(wait*3/2).String()) }
+	}
 	s.crossplane, err = crossplane.Start(ctx, crossplane.Options{
-		Config: config, Dir: filepath.Join(s.lab.Dir, "crossplane"), Environment: environment(Whole), Boots: s.boots, Out: s.out,
+		Config: config, Dir: filepath.Join(s.lab.Dir, "crossplane"), Environment: env, Boots: s.boots, Out: s.out,
 	})
 	if err != nil {
 		return err
