@@ -140,7 +140,7 @@ func loadCredentials(path string) (talos.Credentials, error) {
 		}
 		path = filepath.Join(home, ".talos", "config")
 	}
-	data, err := readFile(path, maxTalosconfig)
+	data, err := readFile(path)
 	if err != nil {
 		return talos.Credentials{}, fmt.Errorf("cannot read the talosconfig: %w. Specify it with --talosconfig", err)
 	}

@@ -10,24 +10,24 @@ import (
 )
 
 const (
-	// maxTalosconfig limits a talosconfig, which has about 2 KiB per context.
-	maxTalosconfig = 1 << 20
+	// maxCredentials limits a file with keys or certificates. A talosconfig has about 2 KiB per context.
+	maxCredentials = 1 << 20
 	// maxInputLine limits the length of a line that is entered at a prompt.
 	maxInputLine = 4096
 )
 
 var errLineTooLong = fmt.Errorf("the line is longer than %d bytes", maxInputLine)
 
-// readFile reads a file of at most limit bytes.
-func readFile(path string, limit int) ([]byte, error) {
+// readFile reads a file of at most maxCredentials bytes.
+func readFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }() // The file is read-only.
-	data, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
-	if len(data) > limit {
-		return nil, fmt.Errorf("%s is larger than %d KiB", path, limit>>10)
+	data, err := io.ReadAll(io.LimitReader(f, maxCredentials+1))
+	if len(data) > maxCredentials {
+		return nil, fmt.Errorf("%s is larger than %d KiB", path, maxCredentials>>10)
 	}
 	return data, err
 }

@@ -176,7 +176,7 @@ func (f renderFlags) bundle(talosVersion string) (*machineconfig.Bundle, error) 
 }
 
 func readBundle(path string) (*machineconfig.Bundle, error) {
-	data, err := readFile(path, maxKeyFile)
+	data, err := readFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the secrets bundle: %w", err)
 	}

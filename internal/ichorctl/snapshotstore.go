@@ -11,9 +11,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 )
 
-// maxKeyFile limits a file with keys or certificates.
-const maxKeyFile = 1 << 20
-
 // openSnapshots opens the folder of a cluster in a bucket or a directory. identity is the path of an age key file, or empty.
 func (c *Call) openSnapshots(from, cluster, identity string) (*snapshotstore.Repository, error) {
 	ns, err := c.manifestNamespace()
@@ -22,7 +19,7 @@ func (c *Call) openSnapshots(from, cluster, identity string) (*snapshotstore.Rep
 	}
 	var identities []byte
 	if identity != "" {
-		if identities, err = readFile(identity, maxKeyFile); err != nil {
+		if identities, err = readFile(identity); err != nil {
 			return nil, fmt.Errorf("cannot read the age key: %w", err)
 		}
 	}
@@ -63,7 +60,7 @@ func openBucket(from string) (*snapshotstore.Bucket, error) {
 		return nil, errors.New("cannot open the bucket: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 	}
 	if file := os.Getenv("AWS_CA_BUNDLE"); file != "" {
-		if o.CA, err = readFile(file, maxKeyFile); err != nil {
+		if o.CA, err = readFile(file); err != nil {
 			return nil, fmt.Errorf("cannot read AWS_CA_BUNDLE: %w", err)
 		}
 	}

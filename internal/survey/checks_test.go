@@ -100,8 +100,11 @@ func TestChecks(t *testing.T) {
 			},
 			want: "more than 500",
 		},
-		"TooLarge":         {access: pages(), want: "larger than 2 MiB"},
-		"FailsOnLaterPage": {access: pages(ceph("good", "HEALTH_OK"), nil, ceph("bad", "HEALTH_WARN")), want: "is not true for CephCluster bad/ceph"},
+		"TooLarge": {access: pages(), want: "larger than 2 MiB"},
+		"FailsOnLaterPage": {
+			access: pages(ceph("good", "HEALTH_OK"), nil, ceph("bad", "HEALTH_WARN")),
+			want:   "is not true for CephCluster bad/ceph",
+		},
 		"FailsOnFirstPage": {access: pages(ceph("bad", "HEALTH_WARN"), ceph("good", "HEALTH_OK")), want: "is not true for CephCluster bad/ceph"},
 		"EmptyLastPage":    {access: pages(ceph("good", "HEALTH_OK"), nil)},
 		"NothingToCheck":   {check: func(c *v1alpha1.RolloutCheck) { *c = v1alpha1.RolloutCheck{} }},

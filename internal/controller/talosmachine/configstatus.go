@@ -134,9 +134,8 @@ func (e *external) upgradeProgress(s configure.State) (reason xpv2.ConditionReas
 }
 
 func (v configWorkflow) report(o step.Outcome) {
-	if v.setInstallerPullStatus(o); len(o.Observed.Machines) > 0 {
-		v.drift.NoteDecision(v.mg)
-	}
+	v.setInstallerPullStatus(o)
+	v.drift.NoteOutcome(v.mg, o)
 	switch o.Result {
 	case step.Acted:
 		reason, done := reasons.Rebooting, eventReboot

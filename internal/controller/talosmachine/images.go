@@ -37,7 +37,13 @@ func (e *external) pullImages(ctx context.Context, mg *v1alpha1.TalosMachine) er
 func (e *external) fetchImages(ctx context.Context, mg *v1alpha1.TalosMachine) (done bool, err error) {
 	version, config := e.cluster.DesiredVersions().Kubernetes, &mg.Status.AtProvider.Config
 	images := act.Images{For: "Kubernetes " + version, Pods: e.observed.drift.Images.Pods, System: e.observed.drift.Images.System}
-	t := act.Target{ID: idOf(mg), Name: mg.GetName(), Namespace: mg.GetNamespace(), UUID: mg.PinnedUUID(), HardwareAddress: mg.PinnedHardwareAddress()}
+	t := act.Target{
+		ID:              idOf(mg),
+		Name:            mg.GetName(),
+		Namespace:       mg.GetNamespace(),
+		UUID:            mg.PinnedUUID(),
+		HardwareAddress: mg.PinnedHardwareAddress(),
+	}
 	switch done, err = e.actor.FetchImages(ctx, t, e.clients, mg.Spec.ForProvider.Address, images); {
 	case done:
 		config.Images, config.PullFailed = version, ""

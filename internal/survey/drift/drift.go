@@ -16,6 +16,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/eviction"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -121,9 +122,9 @@ func (d *Detector) Forget(machine types.UID) {
 	d.monitored.Delete(machine)
 }
 
-// NoteDecision records that the provider has reached its API server and made a decision about the change of a machine.
-func (d *Detector) NoteDecision(mg *v1alpha1.TalosMachine) {
-	if r, err := mg.ChangeRecord(); err == nil && d.timing(mg, r, v1alpha1.MachineDrain{}).IsEnding() {
+// NoteOutcome records a decision at the end of a try. An outcome has observed machines only if the provider has reached its API server.
+func (d *Detector) NoteOutcome(mg *v1alpha1.TalosMachine, o step.Outcome) {
+	if r, err := mg.ChangeRecord(); err == nil && len(o.Observed.Machines) > 0 && d.timing(mg, r, v1alpha1.MachineDrain{}).IsEnding() {
 		d.monitored.Store(mg.GetUID(), r.At.Unix())
 	}
 }

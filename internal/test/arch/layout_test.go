@@ -278,10 +278,10 @@ var layout = map[string]layer{
 	"internal/kube/optimistic": {never: noTalosAPI},
 	"internal/survey/drift": {
 		imports: []string{
-			"internal/decide/installer", "internal/decide/rules",
-			"apis/reasons", "apis/v1alpha1", "internal/connect", "internal/decide/configure", "internal/decide/facts", "internal/decide/upgrade",
-			"internal/decide/link", "internal/decide/volume", "internal/eviction", "internal/spec", "internal/survey", "internal/talos",
-			"internal/talos/address", "internal/talos/machineconfig",
+			"apis/reasons", "apis/v1alpha1", "internal/connect", "internal/decide/configure", "internal/decide/facts",
+			"internal/decide/installer", "internal/decide/link", "internal/decide/rules", "internal/decide/step", "internal/decide/upgrade",
+			"internal/decide/volume", "internal/eviction", "internal/spec", "internal/survey", "internal/talos", "internal/talos/address",
+			"internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},

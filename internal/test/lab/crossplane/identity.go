@@ -20,7 +20,12 @@ const tokenSeconds = 24 * 60 * 60
 
 // identify makes the service account that a revision's pod would have, and a kubeconfig with a token of it. A Deployment
 // tells Crossplane's RBAC manager which account the revision's rights go to.
-func (r *packageRuntime) identify(ctx context.Context, rev pkgv1.PackageRevisionWithRuntime, dir string, template appsv1.DeploymentSpec) error {
+func (r *packageRuntime) identify(
+	ctx context.Context,
+	rev pkgv1.PackageRevisionWithRuntime,
+	dir string,
+	template appsv1.DeploymentSpec,
+) error {
 	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: rev.GetName()}}
 	content, err := kubeconfigFor(ctx, r.kube, r.o.Config, account)
 	if err != nil {

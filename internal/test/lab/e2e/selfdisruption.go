@@ -28,7 +28,7 @@ const (
 
 	liveArgument = "--event-ttl=2h"
 	livePatch    = `configPatches: [{scope: ControlPlane, inline: "cluster: {apiServer: {extraArgs: {event-ttl: 2h}}}"}]`
-	rebootPatch  = `controlPlanes: {configPatches: [{inline: "machine: {files: [{op: create, path: /var/a, permissions: 0o644, content: a}]}"}]}`
+	rebootPatch  = `controlPlanes: {configPatches: [{inline: "machine: {files: [{op: create, path: /var/a, permissions: 420, content: a}]}"}]}`
 )
 
 // edit returns a step that merges YAML into the spec in the topology file, and applies the file.

@@ -141,7 +141,9 @@ func (c *selfManagedCluster) startControllers(ctx context.Context) error {
 		return err
 	}
 	c.cleanups = append(c.cleanups, manager.Stop)
-	scheduler, err := labkube.StartScheduler(labkube.SchedulerOptions{Binary: filepath.Join(programs, "kube-scheduler"), Dir: dir, Config: config})
+	scheduler, err := labkube.StartScheduler(
+		labkube.SchedulerOptions{Binary: filepath.Join(programs, "kube-scheduler"), Dir: dir, Config: config},
+	)
 	if err != nil {
 		return err
 	}
