@@ -74,8 +74,11 @@ func TestDuplicates(t *testing.T) {
 		create(t, m)
 		expectAdmitted(t, api.Delete(t.Context(), m))
 		expectGone(t, m)
-		m.Spec.ForProvider.Address = address
-		expectAdmitted(t, api.Update(t.Context(), m)) // It is on its way out: to refuse could only hold it up.
+		moved := m.DeepCopy()
+		moved.Spec.ForProvider.Address = address
+		if err := api.Update(t.Context(), moved); err == nil || !strings.Contains(err.Error(), "is already used by") {
+			t.Errorf("got %v, want the refusal of a duplicate", err)
+		}
 		m.SetFinalizers(nil)
 		expectAdmitted(t, api.Update(t.Context(), m))
 	})

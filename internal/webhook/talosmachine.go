@@ -44,7 +44,7 @@ func (v *machineValidator) ValidateCreate(ctx context.Context, m *v1alpha1.Talos
 }
 
 // ValidateUpdate runs the same checks as ValidateCreate, and rejects the approval of a duplicate. It does not validate the
-// configuration of an approved machine that is being deleted, so that a removal can always be corrected.
+// configuration of an approved machine that is being deleted, because that must not block its removal.
 func (v *machineValidator) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	a, b := before.Spec.ForProvider, m.Spec.ForProvider
 	if a.Address != b.Address || a.MaintenanceAddress != b.MaintenanceAddress || a.UUID != b.UUID || a.HardwareAddress != b.HardwareAddress ||
