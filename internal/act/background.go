@@ -25,7 +25,9 @@ type Background struct {
 	mu      sync.Mutex
 	stopped bool
 	running map[string]runningCall
-	ended   map[string]outcome
+	// reserved holds the capacity for calls that are about to start.
+	reserved map[string]Owner
+	ended    map[string]outcome
 	// cleanups holds the functions that run when the running call for a key has ended.
 	cleanups map[string][]func()
 	calls    sync.WaitGroup
@@ -34,7 +36,8 @@ type Background struct {
 type runningCall struct {
 	Call
 
-	owner Owner
+	owner  Owner
+	cancel context.CancelFunc
 }
 
 type outcome struct {
@@ -47,6 +50,7 @@ func NewBackground() *Background {
 	ctx, cancel := context.WithCancel(context.Background())
 	return &Background{
 		base: ctx, cancel: cancel, running: map[string]runningCall{}, ended: map[string]outcome{}, cleanups: map[string][]func(){},
+		reserved: map[string]Owner{},
 	}
 }
 
@@ -85,12 +89,17 @@ func (b *Background) Last(key string) (Call, error) {
 func (b *Background) Go(o Owner, key string, c Call, fn func(ctx context.Context) error) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if _, ok := b.running[key]; ok || b.stopped || b.isFull(o) {
+	if _, ok := b.running[key]; ok || b.stopped || b.isFull(o, key) {
 		return false
 	}
-	b.running[key] = runningCall{c, o}
+	ctx, cancel := context.WithCancel(b.base)
+	b.running[key] = runningCall{c, o, cancel}
+	delete(b.reserved, key)
 	delete(b.ended, key)
-	b.calls.Go(func() { b.finish(key, outcome{c, fn(b.base)}) })
+	b.calls.Go(func() {
+		defer cancel()
+		b.finish(key, outcome{c, fn(ctx)})
+	})
 	return true
 }
 

@@ -17,7 +17,7 @@ func TestCapacity(t *testing.T) {
 		{Snapshots, 1, 1, 1}, {Snapshots, 1, 50, 4}, {Snapshots, 50, 1, 11},
 		{Pulls, 1, 1, 24}, {Pulls, 50, 1, 8},
 		{Steps, 1, 1, 48}, {Steps, 50, 1, 16},
-		{Restores, 1, 50, 2}, {Restores, 50, 1, 6},
+		{Restores, 1, 50, 2}, {Restores, 50, 1, 6}, {Recoveries, 1, 1, 8},
 	} {
 		started := 0
 		for n := range 100 {
@@ -29,5 +29,15 @@ func TestCapacity(t *testing.T) {
 		if started != tc.want {
 			t.Errorf("%+v: %d calls started", tc, started)
 		}
+	}
+}
+
+func TestCancelOperationReleasesCapacity(t *testing.T) {
+	b, owner := NewBackground(), Owner{Pool: Snapshots, Namespace: "metal", Cluster: "prod", Operation: "nightly"}
+	t.Cleanup(b.Stop)
+	b.Go(owner, "a", Call{With: "test"}, func(ctx context.Context) error { <-ctx.Done(); return nil })
+	b.CancelOperation("metal", "nightly")
+	if b.calls.Wait(); b.IsFull(owner) {
+		t.Error("the canceled call still uses its capacity")
 	}
 }

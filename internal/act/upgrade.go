@@ -111,9 +111,12 @@ func (a *Actor) advanceInstall(
 		return a.recordResult(ctx, j, key, record)
 	case upgrade.Install:
 		record.BootID, record.Again = i.Started().BootID, i.Started().Again
-		if err := a.recordInstallation(ctx, j, m, record); err != nil {
-			return err
-		}
+		return a.withCapacity(t, step.InstallTalos, func() error {
+			if err := a.recordInstallation(ctx, j, m, record); err != nil {
+				return err
+			}
+			return a.startInstallCall(ctx, j, t, m, action)
+		})
 	case upgrade.Pull:
 	}
 	return a.startInstallCall(ctx, j, t, m, action)
@@ -205,13 +208,15 @@ func (a *Actor) upgradeTalos(ctx context.Context, j Job, d step.Act, t Target, m
 		return errors.Join(fmt.Errorf("cannot upgrade %q: %w", t.Name, failure), a.recordResult(ctx, j, t.By.String(), record))
 	}
 	record.BootID = t.BootID
-	if err := a.recordChange(ctx, j.Object, record); err != nil {
-		return err
-	}
-	if err := a.checkBeforeReboot(ctx, j.Lock, d, t, m); err != nil {
-		return err
-	}
-	return a.inBackground(j.Lock, t, call, func(ctx context.Context) error {
-		return m.UpgradeTalos(ctx, j.Change.Talos.Image, rebootMode(d))
+	return a.withCapacity(t, d.Step, func() error {
+		if err := a.recordChange(ctx, j.Object, record); err != nil {
+			return err
+		}
+		if err := a.checkBeforeReboot(ctx, j.Lock, d, t, m); err != nil {
+			return err
+		}
+		return a.inBackground(j.Lock, t, call, func(ctx context.Context) error {
+			return m.UpgradeTalos(ctx, j.Change.Talos.Image, rebootMode(d))
+		})
 	})
 }

@@ -199,3 +199,23 @@ func TestUpgradeWithReboot(t *testing.T) {
 		})
 	}
 }
+
+// TestNoRecordWithoutCapacity checks that an installation that cannot start is not taken for one that was interrupted.
+func TestNoRecordWithoutCapacity(t *testing.T) {
+	a, c := newRecorded(t)
+	j, l := newJob(nil)
+	j.Object = stored(t, c)
+	j.Change = Change{Talos: Upgrade{Image: image}, Record: v1alpha1.ChangeRecord{Change: image}}
+	m := &fakeMachine{ledger: l, uuid: uuid}
+	if err := a.installTalos(t.Context(), j, grant(step.InstallTalos), target, m); err != nil { // The pull.
+		t.Fatal(err)
+	}
+	a.background.calls.Wait()
+	for key := "other"; a.background.reserve(Owner{}, key); {
+		key += "x"
+	}
+	err := a.installTalos(t.Context(), j, grant(step.InstallTalos), target, m)
+	if r, _ := stored(t, c).ChangeRecord(); err == nil || r.BootID != "" {
+		t.Errorf("got the error %v and the record %+v, want a refusal without a record", err, r)
+	}
+}

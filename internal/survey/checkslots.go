@@ -2,6 +2,7 @@ package survey
 
 import (
 	"context"
+	"errors"
 	"sync"
 )
 
@@ -33,7 +34,7 @@ func (s *checkSlots) start(ctx context.Context, namespace string) error {
 		select {
 		case <-finished:
 		case <-ctx.Done():
-			return ctx.Err()
+			return errors.New("other rollout checks use the capacity of the namespace or of the provider")
 		}
 	}
 }

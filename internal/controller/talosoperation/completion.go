@@ -78,6 +78,7 @@ func (p *reconcileState) end(ctx context.Context, phase v1alpha1.OperationPhase)
 	if err := p.releaseAllLocks(ctx); err != nil {
 		return err
 	}
+	p.background.CancelOperation(p.op.GetNamespace(), p.op.GetName())
 	now := metav1.NewTime(p.clock.Now())
 	p.record.Phase, p.record.At, p.record.Retry = phase, &now, p.op.GetAnnotations()[v1alpha1.AnnotationRetry]
 	p.markFinished()

@@ -92,7 +92,7 @@ func (p *reconcileState) saveNext(
 		save := func(ctx context.Context) error {
 			return saveCopy(ctx, keeper, clients.Machine(source.Machine.Address), source, s)
 		}
-		if !p.startTransfer(act.Restores, p.copyKey(), call, save) && failure == nil {
+		if !p.startTransfer(act.Restores, p.copyKey(), call, save) && (failure == nil || last != call) {
 			return reconcile.Result{RequeueAfter: p.wait}, nil
 		}
 	}

@@ -61,8 +61,11 @@ type reconcileState struct {
 // Reconcile advances an operation by one step.
 func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	op := &v1alpha1.TalosOperation{}
-	if err := r.reader.Get(ctx, req.NamespacedName, op); err != nil {
-		return reconcile.Result{}, client.IgnoreNotFound(err)
+	if err := r.reader.Get(ctx, req.NamespacedName, op); kerrors.IsNotFound(err) {
+		r.background.CancelOperation(req.Namespace, req.Name)
+		return reconcile.Result{}, nil
+	} else if err != nil {
+		return reconcile.Result{}, err
 	}
 	record, err := op.OperationRecord()
 	if err != nil {

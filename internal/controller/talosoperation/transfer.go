@@ -8,7 +8,7 @@ import (
 
 // startTransfer starts a snapshot transfer in the background. If the pool has no capacity, it reports a wait and returns false.
 func (p *reconcileState) startTransfer(pool act.Pool, key string, call act.Call, transfer func(context.Context) error) bool {
-	owner := act.Owner{Pool: pool, Namespace: p.op.GetNamespace(), Cluster: p.op.Spec.ClusterRef.Name}
+	owner := act.Owner{Pool: pool, Namespace: p.op.GetNamespace(), Cluster: p.op.Spec.ClusterRef.Name, Operation: p.op.GetName()}
 	if p.background.Go(owner, key, call, transfer) {
 		return true
 	}
