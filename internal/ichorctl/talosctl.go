@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/ichorctl/preview"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/address"
@@ -24,7 +23,7 @@ type talosctlPrinter struct {
 func printTalosctl(out io.Writer, r preview.Rendering, dir, snapshot string) {
 	machines := slices.DeleteFunc(slices.Clone(r.Machines), func(m preview.Config) bool { return !m.Spec.ForProvider.Approved })
 	planes := slices.DeleteFunc(slices.Clone(machines), func(m preview.Config) bool {
-		return m.Spec.ForProvider.Role != v1alpha1.RoleControlPlane
+		return !m.IsApprovedControlPlane(r.Cluster.GetName())
 	})
 	if len(planes) == 0 {
 		fmt.Fprintln(out, "# No listed control plane is approved, so there are no talosctl commands.")

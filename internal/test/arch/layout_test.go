@@ -207,7 +207,7 @@ var layout = map[string]layer{
 			"internal/decide/facts", "internal/decide/guard", "internal/decide/operation", "internal/decide/rejoin",
 			"internal/decide/restore", "internal/decide/rotation", "internal/decide/step", "internal/disruption", "internal/eviction",
 			"internal/kube/clusterlock", "internal/kube/conditions", "internal/kube/optimistic", "internal/kube/ratelimit",
-			"internal/kube/requeue", "internal/kube/shard", "internal/snapshotstore", "internal/spec", "internal/survey",
+			"internal/kube/requeue", "internal/kube/shard", "internal/snapshotstore", "internal/spec", "internal/survey", "internal/talos",
 			"internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
