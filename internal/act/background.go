@@ -36,8 +36,9 @@ type Background struct {
 type runningCall struct {
 	Call
 
-	owner  Owner
-	cancel context.CancelFunc
+	owner Owner
+	// stop receives a value to cancel the call.
+	stop chan struct{}
 }
 
 type outcome struct {
@@ -92,15 +93,26 @@ func (b *Background) Go(o Owner, key string, c Call, fn func(ctx context.Context
 	if _, ok := b.running[key]; ok || b.stopped || b.isFull(o, key) {
 		return false
 	}
-	ctx, cancel := context.WithCancel(b.base)
-	b.running[key] = runningCall{c, o, cancel}
+	stop := make(chan struct{}, 1)
+	b.running[key] = runningCall{c, o, stop}
 	delete(b.reserved, key)
 	delete(b.ended, key)
-	b.calls.Go(func() {
-		defer cancel()
-		b.finish(key, outcome{c, fn(ctx)})
-	})
+	b.calls.Go(func() { b.finish(key, outcome{c, runUntil(b.base, stop, fn)}) })
 	return true
+}
+
+// runUntil calls fn with a context that is canceled when stop receives a value.
+func runUntil(ctx context.Context, stop <-chan struct{}, fn func(ctx context.Context) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-stop:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return fn(ctx)
 }
 
 // after runs cleanup when the call for this key has ended, or immediately if none is running. cleanup must not use the Background.

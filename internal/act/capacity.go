@@ -82,8 +82,8 @@ func (b *Background) CancelOperation(namespace, name string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, c := range b.running {
-		if c.owner.Namespace == namespace && c.owner.Operation == name {
-			c.cancel()
+		if c.owner.Namespace == namespace && c.owner.Operation == name && len(c.stop) == 0 {
+			c.stop <- struct{}{}
 		}
 	}
 }
