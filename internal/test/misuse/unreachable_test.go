@@ -161,7 +161,7 @@ var own = []struct {
 	{regexp.MustCompile(`"bootID":"[^"]*"`), `"bootID":"<boot>"`},
 	// The deletion of the Node may be observed one reconcile later. The field also changes the alignment of its neighbors.
 	{regexp.MustCompile(`\n *Node Not Ready Since:.*`), ""},
-	{regexp.MustCompile(`(Node Name|Stage|Talos Version|Uuid): +`), "$1: "},
+	{regexp.MustCompile(`(Platform|Node Name|Stage|Talos Version|Uuid): +`), "$1: "},
 	// A power cut may interrupt the provider's last read of the configuration.
 	{regexp.MustCompile(`Last known: ConfigUnknown: .*`), "Last known: InSync: The machine runs the desired configuration"},
 }
