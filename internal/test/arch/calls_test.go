@@ -172,6 +172,7 @@ var counts = []row{
 	{"apis/v1alpha1.TalosMachine.IsApprovedControlPlane", []string{
 		"internal/survey.CountApprovedControlPlanes", "internal/controller/talosmachine.removalWorkflow.Exempt",
 		"internal/ichorctl/view.chain.findControlPlane", // It shows which one makes the number even, and counts none.
+		"internal/ichorctl.printTalosctl",               // It selects the machine to bootstrap, and counts nothing.
 	}},
 	{"internal/survey.CountApprovedControlPlanes", []string{
 		"internal/disruption.Locker.AcquireDisruptiveLock", "internal/survey.Cache.ApprovedControlPlanes",
