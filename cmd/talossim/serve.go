@@ -30,6 +30,7 @@ type serveCommand struct {
 	later      *bool
 	shared     *bool
 	light      *bool
+	fake       *bool
 	dir        *string
 	version    *string
 	installed  *bool
@@ -49,6 +50,7 @@ func newServeCommand(app *kingpin.Application) *serveCommand {
 		later:      cmd.Flag("later", "Start before the Kubernetes binaries are built. They must exist before a machine is configured.").Bool(),
 		shared:     cmd.Flag("shared-api-server", "Run one API server per cluster instead of one per control plane.").Bool(),
 		light:      cmd.Flag("light", "Omit memory-intensive features, to simulate hundreds of machines.").Bool(),
+		fake:       cmd.Flag("fake-clusters", "Serve only the etcd status and Nodes, from memory. Implies --light.").Bool(),
 		dir:        cmd.Flag("dir", "Directory for the machine disks. Default: a temporary directory.").String(),
 		version:    cmd.Flag("talos-version", "Talos version on the boot media.").Default(simulator.DefaultTalosVersion).String(),
 		installed:  cmd.Flag("installed", "Start with Talos installed on disk, but without a configuration.").Bool(),
@@ -111,6 +113,8 @@ func (s *serveCommand) options(ctx context.Context, stderr io.Writer) (simulator
 		opts.Answering = newNotifier(ctx, *s.notifyURL)
 	}
 	switch {
+	case *s.fake:
+		opts.FakeClusters, opts.Kubernetes, opts.Light = true, true, true
 	case *s.kubernetes && *s.later:
 		opts.Binaries, err = labkube.LaterBinaries()
 	case *s.kubernetes:

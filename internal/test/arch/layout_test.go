@@ -409,7 +409,10 @@ var layout = map[string]layer{
 		never:   noTalosAPI,
 	},
 	// Its yardstick is a provider of its own: what ours costs is compared to one that is as plain as can be.
-	"internal/test/bench": {imports: []string{"apis/v1alpha1", "internal/test/lab", "internal/test/lab/probe"}},
+	"internal/test/bench": {imports: []string{
+			"apis/v1alpha1", "internal/spec", "internal/talos/machineconfig", "internal/test/lab", "internal/test/lab/kubernetes",
+			"internal/test/lab/probe", "internal/test/lab/s3",
+		}},
 
 	// The composition function writes documents. What may go is decided by the provider that reads them.
 	"apis/topology/v1alpha1": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"runtime"
 	"slices"
 	"time"
@@ -44,10 +45,16 @@ const (
 	// Slow is the same when it answers each of them late.
 	Slow     = "slow"
 	Replicas = "replicas"
+	// Fleet measures hundreds of small clusters. Tenants measures one namespace next to another with the largest accepted inputs. Each
+	// has its own lab.
+	Fleet   = "fleet"
+	Tenants = "tenants"
 )
 
-// Parts are all that is measured, in its order. A rollout may go on for longer than it is watched, so nothing is measured after it.
-func Parts() []string {
+// Parts are all that is measured, in its order. A rollout may go on for longer than it is watched, so it is last in its lab.
+func Parts() []string { return append(largeClusterParts(), Fleet, Tenants) }
+
+func largeClusterParts() []string {
 	return []string{Upgrade, Rest, Removals, BringUp, Throttled, Slow, Replicas, Rollout}
 }
 
@@ -55,6 +62,8 @@ func Parts() []string {
 type Options struct {
 	// Sizes are the numbers of machines to measure at; each is more than the three control planes.
 	Sizes []int
+	// Clusters are the numbers of clusters at which Fleet is measured.
+	Clusters []int
 	// Settle is how long nothing is measured after the last machine became ready, and Window how long is measured then.
 	Settle, Window time.Duration
 	// Rollout is how long a rollout is watched at most. Each machine is watched by the provider for a minute after its turn, so thousands take
@@ -64,8 +73,8 @@ type Options struct {
 	Parts []string
 	// Scale is the factor that divides the waits of the simulated machines, for the heading.
 	Scale int
-	// Link is the one by which the provider of the lab reaches the management API.
-	Link *Link
+	// Bin is the directory of the commands.
+	Bin string
 	// Out gets progress and tables.
 	Out io.Writer
 }
@@ -79,6 +88,9 @@ func (o Options) Check() error {
 		if n <= controlPlanes {
 			return fmt.Errorf("size %d is too small: a size is the number of machines, and %d of them are control planes", n, controlPlanes)
 		}
+	}
+	if o.does(Fleet) && (len(o.Clusters) == 0 || slices.Min(o.Clusters) < minClusters || slices.Max(o.Clusters) > maxClusters) {
+		return fmt.Errorf("each number of clusters must be between %d and %d", minClusters, maxClusters)
 	}
 	if o.Window <= 0 || o.Settle < 0 {
 		return fmt.Errorf("invalid window of %s after %s: the window must be positive, and the settle time must not be negative",
@@ -113,10 +125,13 @@ func (o Options) Machines() int {
 type bench struct {
 	o    Options
 	lab  *lab.Lab
+	link *Link // by which the provider reaches the management API
 	kube client.Client
 	rest rest.Interface // of the management cluster, for its metrics
 
 	eyes *eyes
+	// namespace is where clusters and machines are declared.
+	namespace string
 
 	// workers that are declared, and the number in the name of the last one; blank are the machines that are left.
 	workers []worker
@@ -134,17 +149,54 @@ type bench struct {
 	upgrade   *upgrade
 }
 
-// Run measures on a lab whose machines are all blank. The tables are printed as far as it got, also when it fails.
-func Run(ctx context.Context, l *lab.Lab, o Options) error {
+// Run measures the selected parts. The tables are printed as far as it got, also when it fails.
+func Run(ctx context.Context, o Options) error {
 	if err := o.Check(); err != nil {
 		return err
 	}
+	var errs []error
+	if slices.ContainsFunc(largeClusterParts(), o.does) {
+		errs = append(errs, runLargeCluster(ctx, o))
+	}
+	if o.does(Fleet) {
+		errs = append(errs, runFleet(ctx, o))
+	}
+	if o.does(Tenants) {
+		errs = append(errs, runTenants(ctx, o))
+	}
+	return errors.Join(errs...)
+}
+
+func runLargeCluster(ctx context.Context, o Options) error {
+	link := &Link{}
+	front := func(to *rest.Config) (*rest.Config, error) { return link.Open(ctx, to) }
+	return inLab(ctx, o, lab.Options{Machines: o.Machines(), Front: front}, func(ctx context.Context, b *bench) error {
+		b.link = link
+		return errors.Join(b.run(ctx), b.report())
+	})
+}
+
+// inLab runs a measurement in a new lab, which has the default ClusterProviderConfig.
+func inLab(ctx context.Context, o Options, with lab.Options, measure func(context.Context, *bench) error) (err error) {
+	with.Root, with.Bin, with.Subnet, with.Scale, with.Poll, with.Out = ".", o.Bin, netip.MustParsePrefix(Subnet), o.Scale, Poll, o.Out
+	with.SharedAPIServer, with.Light = true, true // A full simulation would take CPU time from the provider.
+	l, err := lab.Start(ctx, with)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, l.Stop()) }()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	b, err := newBench(ctx, l, o)
 	if err != nil {
 		return err
 	}
-	err = b.run(ctx)
-	return errors.Join(err, b.report())
+	site := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	site.Spec.Credentials.Source = xpv2.CredentialsSourceNone
+	if err := b.kube.Create(ctx, site); err != nil {
+		return fmt.Errorf("cannot create the ClusterProviderConfig: %w", err)
+	}
+	return measure(ctx, b)
 }
 
 func newBench(ctx context.Context, l *lab.Lab, o Options) (*bench, error) {
@@ -159,7 +211,7 @@ func newBench(ctx context.Context, l *lab.Lab, o Options) (*bench, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot create a metrics client: %w", err)
 	}
-	b := &bench{o: o, lab: l, kube: kube, rest: plain, planes: map[string]string{}}
+	b := &bench{o: o, lab: l, kube: kube, rest: plain, planes: map[string]string{}, namespace: namespace}
 	if b.blank, err = l.Fleet.Machines(ctx); err != nil {
 		return nil, err
 	}
@@ -174,11 +226,6 @@ func withCodec(cfg *rest.Config) *rest.Config {
 }
 
 func (b *bench) run(ctx context.Context) error {
-	site := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
-	site.Spec.Credentials.Source = xpv2.CredentialsSourceNone
-	if err := b.kube.Create(ctx, site); err != nil {
-		return fmt.Errorf("cannot create the ClusterProviderConfig: %w", err)
-	}
 	err := b.found(ctx, cluster{name: clusterName, endpoint: "https://127.20.0.10:6443", controlPlanes: []string{"cp-1", "cp-2", "cp-3"}})
 	if err != nil {
 		return err
@@ -270,7 +317,7 @@ func (b *bench) measureRest(ctx context.Context, n int, declaring time.Duration)
 	if err := b.lab.KillProvider(); err != nil {
 		return err
 	}
-	if s.yardstick, err = b.measureYardstick(ctx); err != nil {
+	if s.yardstick, err = b.measureYardstick(ctx, client.ObjectKey{Namespace: namespace, Name: clusterName}, n-1); err != nil {
 		return err
 	}
 	b.progressf("restarting the provider")
@@ -283,8 +330,11 @@ func (b *bench) measureRest(ctx context.Context, n int, declaring time.Duration)
 
 func (b *bench) progressf(format string, args ...any) { fmt.Fprintf(b.o.Out, format+"\n", args...) }
 
+func (*bench) host() string {
+	return fmt.Sprintf("%s/%s, %d cores, %s; poll interval %s", runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), runtime.Version(), Poll)
+}
+
 func (b *bench) heading() string {
-	return fmt.Sprintf("%s/%s, %d cores, %s; poll interval %s; one cluster with %d control planes on real etcd and simulated "+
-		"workers; machine speed-up factor %d",
-		runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), runtime.Version(), Poll, controlPlanes, b.o.Scale)
+	return fmt.Sprintf("%s; one cluster with %d control planes on real etcd and simulated workers; machine speed-up factor %d",
+		b.host(), controlPlanes, b.o.Scale)
 }

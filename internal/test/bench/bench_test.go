@@ -17,14 +17,15 @@ func TestOptionsThatMeasureNothingAreRefused(t *testing.T) {
 	for want, o := range map[string]Options{
 		"at least one size":  {Window: time.Minute},
 		"size 3 is too":      {Sizes: []int{10, 3}, Window: time.Minute},
-		"window of 0s after": {Sizes: []int{10}},
-		"of 1m0s after -1s":  {Sizes: []int{10}, Window: time.Minute, Settle: -time.Second},
+		"number of clusters": {Sizes: []int{10}, Clusters: []int{100, 9}, Window: time.Minute},
+		"window of 0s after": {Sizes: []int{10}, Clusters: []int{10}},
+		"of 1m0s after -1s":  {Sizes: []int{10}, Clusters: []int{10}, Window: time.Minute, Settle: -time.Second},
 	} {
 		if err := o.Check(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: got %v, want %q", o, err, want)
 		}
 	}
-	good := Options{Sizes: []int{10, 4}, Window: time.Minute}
+	good := Options{Sizes: []int{10, 4}, Clusters: []int{10}, Window: time.Minute}
 	if err := good.Check(); err != nil || good.Machines() != 16 {
 		t.Errorf("got %v and %d machines, want 16", err, good.Machines())
 	}

@@ -34,7 +34,7 @@ func (b *bench) measureBringUp(ctx context.Context) error {
 	}
 	b.blank = b.blank[approvedAtOnce:]
 	err := each(ctx, b.workers[there:], func(ctx context.Context, w worker) error {
-		return b.kube.Create(ctx, unapproved(clusterName, w.name, w.address, v1alpha1.RoleWorker))
+		return b.kube.Create(ctx, unapproved(namespace, clusterName, w.name, w.address, v1alpha1.RoleWorker))
 	})
 	if err != nil {
 		return fmt.Errorf("cannot create the TalosMachines: %w", err)
@@ -64,12 +64,12 @@ func (b *bench) measureBringUp(ctx context.Context) error {
 	return nil
 }
 
-// each does something for all workers, for several at a time.
-func each(ctx context.Context, workers []worker, do func(context.Context, worker) error) error {
+// each does something for all items, for several at a time.
+func each[T any](ctx context.Context, items []T, do func(context.Context, T) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(declarers)
-	for _, w := range workers {
-		g.Go(func() error { return do(ctx, w) })
+	for _, item := range items {
+		g.Go(func() error { return do(ctx, item) })
 	}
 	return g.Wait()
 }

@@ -91,7 +91,7 @@ func (b *bench) measureUnderLoad(ctx context.Context) (s seen, act time.Duration
 		return err
 	})
 	g.Go(func() (err error) {
-		r, err = b.remove(ctx, victim.name, "worker under load")
+		r, err = b.remove(ctx, namespace, victim.name, "worker under load")
 		return err
 	})
 	if err := g.Wait(); err != nil {

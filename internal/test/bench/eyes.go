@@ -30,7 +30,7 @@ type look struct {
 	worker     bool
 }
 
-// eyes watch all TalosMachines: to list thousands of them again and again would keep both cores busy.
+// eyes watch all TalosMachines, whose names must be unique across namespaces: to list thousands of them repeatedly would keep both cores busy.
 type eyes struct {
 	mu       sync.Mutex
 	machines map[string]look
@@ -39,9 +39,7 @@ type eyes struct {
 // open eyes, until ctx ends.
 func open(ctx context.Context, config *rest.Config, scheme *runtime.Scheme) (*eyes, error) {
 	e := &eyes{machines: map[string]look{}}
-	c, err := cache.New(config, cache.Options{
-		Scheme: scheme, DefaultNamespaces: map[string]cache.Config{namespace: {}}, DefaultTransform: cache.TransformStripManagedFields(),
-	})
+	c, err := cache.New(config, cache.Options{Scheme: scheme, DefaultTransform: cache.TransformStripManagedFields()})
 	if err != nil {
 		return nil, fmt.Errorf("cannot watch machines: %w", err)
 	}

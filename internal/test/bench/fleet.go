@@ -2,213 +2,118 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"net/netip"
+	"slices"
 	"time"
 
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
-	"sigs.k8s.io/controller-runtime/pkg/client"
-
-	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/test/lab"
+	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 )
 
-// Subnet is where the machines of a bench are, from .11 on and beyond its last byte; .9 and .10 are endpoints.
-const Subnet = "127.20.0.0/16"
+// A fleet is the measurement of many small clusters, whose etcd and Kubernetes API are fakes.
+type fleet struct {
+	*bench
 
-const (
-	namespace   = "default"
-	clusterName = "bench"
-
-	// lookEvery is how often the bench looks whether what it waits for has come. It reads objects, so not too often.
-	lookEvery = 5 * time.Second
-	// patience is how long it waits for a step of one machine, and perMachine what each of many adds to that.
-	patience   = 8 * time.Minute
-	perMachine = 3 * time.Second
-
-	// batch is how many machines that run already are added at a time, and declarers how many are declared at the same moment.
-	batch, declarers = 500, 8
-)
-
-// A cluster is declared with its control planes, which come up as blank machines do.
-type cluster struct {
-	name, endpoint string
-	labels         map[string]string
-	controlPlanes  []string
+	// metricsURL is the metrics endpoint of the provider.
+	metricsURL string
+	// pki is shared by all clusters, except for the cluster ID. Generating 500 service account keys would take longer than the benchmark.
+	pki      *machineconfig.Bundle
+	clusters []*smallCluster
+	results  []fleetSample
 }
 
-// A worker that is declared.
-type worker struct {
-	name string
-	// simulated is its name in the fleet, and address that of its Talos API.
-	simulated, address string
+// A fleetSample holds the results for one number of clusters.
+type fleetSample struct {
+	sample
+
+	clusters int
+	// etcdFailure is the time until a failed etcd member is reported.
+	etcdFailure latencies
+	outage      outage
 }
 
-// endpoint is host and port of its Talos API.
-func (w worker) endpoint() string {
-	if _, err := netip.ParseAddrPort(w.address); err == nil {
-		return w.address
-	}
-	return w.address + ":50000"
-}
-
-// found declares a cluster.
-func (b *bench) found(ctx context.Context, is cluster) error {
-	c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: is.name, Labels: is.labels}}
-	p := &c.Spec.ForProvider
-	p.Endpoint = is.endpoint
-	p.ControlPlane.Count = len(is.controlPlanes)
-	p.Versions.Talos, p.Versions.Kubernetes = "v1.13.9", "v1.35.4"
-	p.Network = &v1alpha1.ClusterNetwork{CNI: "none"} // A pod on each of ten thousand nodes would keep both cores busy.
-	p.ConfigPatches = []v1alpha1.ClusterConfigPatch{{ConfigPatch: v1alpha1.ConfigPatch{Inline: "cluster: {proxy: {disabled: true}}"}}}
-	c.Spec.WriteConnectionSecretToReference = &xpv2.LocalSecretReference{Name: is.name + "-connection"}
-	if err := b.kube.Create(ctx, c); err != nil {
-		return fmt.Errorf("cannot create TalosCluster %q: %w", is.name, err)
-	}
-	for _, name := range is.controlPlanes {
-		if err := b.declareControlPlane(ctx, is.name, name); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// grow declares workers until there are n machines, and waits until all are ready. The first ones come up as blank machines do. The
-// others run already, like those of a cluster that is adopted: thousands would take hours to come up. It returns how long it took to
-// declare each of those.
-func (b *bench) grow(ctx context.Context, n int) (declaring time.Duration, err error) {
-	for controlPlanes+len(b.workers) < min(n, b.o.blank()) {
-		b.last++
-		w, err := b.declareBlank(ctx, clusterName, fmt.Sprintf("worker-%d", b.last), v1alpha1.RoleWorker)
-		if err != nil {
-			return 0, err
-		}
-		b.workers = append(b.workers, w)
-	}
-	if err := b.allReady(ctx, controlPlanes+len(b.workers)); err != nil {
-		return 0, err
-	}
-	copies := n - len(b.workers) - controlPlanes
-	for left := copies; left > 0; left = n - len(b.workers) - controlPlanes {
-		more, took, err := b.adopt(ctx, clusterName, b.workers[0], "worker-", b.last+1, b.last+min(left, batch))
-		if err != nil {
-			return 0, err
-		}
-		b.workers, b.last, declaring = append(b.workers, more...), b.last+len(more), declaring+took
-	}
-	return declaring / time.Duration(max(copies, 1)), b.allReady(ctx, n)
-}
-
-// adopt declares machines that run already, configured like a worker, and returns how long that took.
-func (b *bench) adopt(
-	ctx context.Context,
-	cluster string,
-	like worker,
-	prefix string,
-	first, last int,
-) (workers []worker, took time.Duration, err error) {
-	machines, err := b.lab.Fleet.Copy(ctx, like.simulated, prefix, first, last)
-	if err != nil {
-		return nil, 0, err
-	}
-	for _, m := range machines {
-		workers = append(workers, worker{name: m.Name, simulated: m.Name, address: m.Address})
-	}
-	began := time.Now()
-	err = each(ctx, workers, func(ctx context.Context, w worker) error {
-		return b.declare(ctx, cluster, w.name, w.address, v1alpha1.RoleWorker)
-	})
-	return workers, time.Since(began), err
-}
-
-// declareControlPlane declares a machine whose calls are counted apart: it is asked for the whole cluster as well.
-func (b *bench) declareControlPlane(ctx context.Context, cluster, name string) error {
-	m, err := b.declareBlank(ctx, cluster, name, v1alpha1.RoleControlPlane)
-	b.planes[m.simulated] = name
-	return err
-}
-
-// declareBlank declares a machine at the next address where a blank one is.
-func (b *bench) declareBlank(ctx context.Context, cluster, name string, role v1alpha1.MachineRole) (worker, error) {
-	if len(b.blank) == 0 {
-		return worker{}, fmt.Errorf("no unused machine is left for %q", name)
-	}
-	m := b.blank[0]
-	b.blank = b.blank[1:]
-	return worker{name: name, simulated: m.Name, address: m.Address}, b.declare(ctx, cluster, name, m.Address, role)
-}
-
-// declare an approved machine.
-func (b *bench) declare(ctx context.Context, cluster, name, address string, role v1alpha1.MachineRole) error {
-	m := unapproved(cluster, name, address, role)
-	m.Spec.ForProvider.Approved = true
-	if err := b.kube.Create(ctx, m); err != nil {
-		return fmt.Errorf("cannot create TalosMachine %q: %w", name, err)
-	}
-	return nil
-}
-
-func unapproved(cluster, name, address string, role v1alpha1.MachineRole) *v1alpha1.TalosMachine {
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{
-		Namespace: namespace, Name: name, Annotations: map[string]string{v1alpha1.AnnotationAllowDelete: "true"},
-	}}
-	p := &m.Spec.ForProvider
-	p.ClusterRef = &v1alpha1.ClusterReference{Name: cluster}
-	p.Role, p.Address = role, address
-	p.Install.Disk = "/dev/sda"
-	return m
-}
-
-// allReady waits until n machines and their clusters are ready.
-func (b *bench) allReady(ctx context.Context, n int) error {
-	limit := patience + time.Duration(n)*perMachine
-	err := b.until(ctx, limit, func(all map[string]look) error {
-		ready, last := 0, ""
-		for name, is := range all {
-			if is.ready {
-				ready++
-			} else {
-				last = name + ": " + is.why
-			}
-		}
-		if ready != n || len(all) != n {
-			return fmt.Errorf("%d of %d machines are ready; for example, %s", ready, n, last)
-		}
-		return nil
-	})
+func runFleet(ctx context.Context, o Options) error {
+	port, err := labkube.ReservePort()
 	if err != nil {
 		return err
 	}
-	return b.await(ctx, limit, func(ctx context.Context) error {
-		l := &v1alpha1.TalosClusterList{}
-		if err := b.kube.List(ctx, l, client.InNamespace(namespace)); err != nil {
-			return err
-		}
-		for i := range l.Items {
-			if r := l.Items[i].GetCondition(xpv2.TypeReady); r.Status != corev1.ConditionTrue {
-				return fmt.Errorf("cluster %q is not ready: %s", l.Items[i].GetName(), r.Message)
-			}
-		}
-		return nil
+	defer port.Release()
+	at := port.Loopback().String()
+	return inLab(ctx, o, lab.Options{FakeClusters: true, MetricsAddress: at}, func(ctx context.Context, b *bench) error {
+		f := &fleet{bench: b, metricsURL: "http://" + at + "/metrics"}
+		return errors.Join(f.run(ctx), f.report())
 	})
 }
 
-// await asks until the answer is no error, or says the last one.
-func (b *bench) await(ctx context.Context, limit time.Duration, ask func(context.Context) error) error {
-	return b.poll(ctx, lookEvery, limit, ask)
-}
-
-// poll ends as soon as a process of the lab has: with thousands of machines the limit is hours.
-func (b *bench) poll(ctx context.Context, every, limit time.Duration, ask func(context.Context) error) error {
-	var last error
-	err := wait.PollUntilContextTimeout(ctx, every, limit, true, func(ctx context.Context) (bool, error) {
-		last = ask(ctx)
-		return last == nil, b.lab.Err()
-	})
-	if wait.Interrupted(err) {
-		return fmt.Errorf("timed out after %s: %w", limit, last)
+func (f *fleet) run(ctx context.Context) (err error) {
+	if f.pki, err = machineconfig.NewBundle(talosVersion); err != nil {
+		return err
 	}
+	for _, n := range slices.Compact(slices.Sorted(slices.Values(f.o.Clusters))) {
+		began := time.Now()
+		if err := f.growTo(ctx, n); err != nil {
+			return fmt.Errorf("cannot create %d clusters: %w", n, err)
+		}
+		f.progressf("%d clusters are ready after %s; settling for %s, then measuring for %s",
+			n, time.Since(began).Round(time.Second), f.o.Settle, f.o.Window)
+		s := fleetSample{clusters: n}
+		err := f.measureIdle(ctx, &s)
+		if err == nil {
+			err = f.measureFaults(ctx, &s)
+		}
+		if f.results = append(f.results, s); err != nil {
+			return fmt.Errorf("cannot measure at %d clusters: %w", n, err)
+		}
+	}
+	return nil
+}
+
+// measureIdle measures the idle provider, the baseline and a restart.
+func (f *fleet) measureIdle(ctx context.Context, s *fleetSample) (err error) {
+	if err := lab.Pause(ctx, f.o.Settle); err != nil {
+		return err
+	}
+	if s.sample, err = f.measure(ctx, len(f.machines())); err != nil {
+		return err
+	}
+	if s.first, s.status, err = f.measureCommand(ctx); err != nil {
+		return err
+	}
+	f.progressf("idle: %d MiB and %.2f s of CPU per minute; replacing the provider with the baseline", s.resident>>20, s.perMinute(s.cpu))
+	if err := f.lab.KillProvider(); err != nil {
+		return err
+	}
+	if s.yardstick, err = f.measureYardstick(ctx, f.clusters[0].key, s.machines); err != nil {
+		return err
+	}
+	f.progressf("baseline: %d MiB and %.2f s of CPU per minute; restarting the provider", s.yardstick.resident>>20, s.yardstick.cpu)
+	s.restart, err = f.restart(ctx)
 	return err
+}
+
+// restart starts the provider, and returns the time until it has queried every machine and exports the etcd metric of every cluster.
+func (f *fleet) restart(ctx context.Context) (time.Duration, error) {
+	began := time.Now()
+	f.workers = f.machines()
+	if _, err := f.measureRestart(ctx); err != nil {
+		return 0, err
+	}
+	err := f.poll(ctx, countEvery, patience, func(ctx context.Context) error {
+		voters, err := f.healthyVoters(ctx)
+		if err == nil && len(voters) < len(f.clusters) {
+			err = fmt.Errorf("%d of %d clusters have metrics", len(voters), len(f.clusters))
+		}
+		return err
+	})
+	return time.Since(began), err
+}
+
+func (f *fleet) machines() []worker {
+	var all []worker
+	for _, c := range f.clusters {
+		all = append(all, c.machines...)
+	}
+	return all
 }

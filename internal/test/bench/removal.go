@@ -32,7 +32,7 @@ func (b *bench) measureRemovals(ctx context.Context) error {
 	worker := b.workers[last].name
 	b.workers = b.workers[:last]
 	b.progressf("removing %s", worker)
-	r, err := b.remove(ctx, worker, "worker")
+	r, err := b.remove(ctx, namespace, worker, "worker")
 	if err != nil {
 		return err
 	}
@@ -45,7 +45,7 @@ func (b *bench) measureRemovals(ctx context.Context) error {
 		return err
 	}
 	b.progressf("removing cp-2")
-	if r, err = b.remove(ctx, "cp-2", "control plane"); err != nil {
+	if r, err = b.remove(ctx, namespace, "cp-2", "control plane"); err != nil {
 		return err
 	}
 	maps.DeleteFunc(b.planes, func(_, name string) bool { return name == "cp-2" })
@@ -54,7 +54,7 @@ func (b *bench) measureRemovals(ctx context.Context) error {
 }
 
 // remove a machine and watch what its status says.
-func (b *bench) remove(ctx context.Context, name, what string) (removal, error) {
+func (b *bench) remove(ctx context.Context, namespace, name, what string) (removal, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	watcher, err := client.NewWithWatch(b.lab.Config(), client.Options{Scheme: b.kube.Scheme()})
@@ -67,7 +67,8 @@ func (b *bench) remove(ctx context.Context, name, what string) (removal, error) 
 	}
 	defer w.Stop()
 	began := time.Now()
-	kubectl := exec.CommandContext(ctx, b.lab.Kubectl, "--kubeconfig", b.lab.Kubeconfig, "delete", "talosmachine", name, "--wait=false")
+	kubectl := exec.CommandContext(ctx, b.lab.Kubectl, "--kubeconfig", b.lab.Kubeconfig, "--namespace", namespace,
+		"delete", "talosmachine", name, "--wait=false")
 	if text, err := kubectl.CombinedOutput(); err != nil {
 		return removal{}, fmt.Errorf("cannot delete machine %q: %w: %s", name, err, text)
 	}

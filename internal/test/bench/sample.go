@@ -111,15 +111,10 @@ func (b *bench) countChanges(ctx context.Context) (int, error) {
 	var watches []watch.Interface
 	for _, l := range []client.ObjectList{&v1alpha1.TalosMachineList{}, &v1alpha1.TalosClusterList{}} {
 		// A watch from nowhere begins with what is there: it must begin with what comes.
-		if err := watcher.List(ctx, l, client.InNamespace(namespace)); err != nil {
+		if err := watcher.List(ctx, l); err != nil {
 			return 0, fmt.Errorf("cannot list objects: %w", err)
 		}
-		w, err := watcher.Watch(
-			ctx,
-			l,
-			client.InNamespace(namespace),
-			&client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: l.GetResourceVersion()}},
-		)
+		w, err := watcher.Watch(ctx, l, &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: l.GetResourceVersion()}})
 		if err != nil {
 			return 0, fmt.Errorf("cannot watch objects: %w", err)
 		}

@@ -25,11 +25,11 @@ type slow struct {
 }
 
 func (b *bench) measureSlow(ctx context.Context) (err error) {
-	if b.o.Link == nil {
+	if b.link == nil {
 		return errors.New("the provider does not use the benchmark's proxy for the management API")
 	}
-	b.o.Link.slow.Store(true)
-	defer b.o.Link.slow.Store(false)
+	b.link.slow.Store(true)
+	defer b.link.slow.Store(false)
 	s := &slow{machines: controlPlanes + len(b.workers)}
 	b.progressf("delaying each provider request by %s; changing machine states and deleting one machine", slowBy)
 	if s.seen, s.act, err = b.measureUnderLoad(ctx); err == nil {

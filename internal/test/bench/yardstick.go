@@ -44,18 +44,22 @@ func clientTLS(talosconfig []byte) (*tls.Config, error) {
 	return &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots, Certificates: []tls.Certificate{pair}}, nil
 }
 
-// measureYardstick runs that provider for a window. Ours must not run: its connections would be too many beside these.
-func (b *bench) measureYardstick(ctx context.Context) (y yardstick, err error) {
+// measureYardstick runs that provider for a window. Ours must not run: its connections would be too many beside these. The
+// credentials of the given cluster must be valid for all machines.
+func (b *bench) measureYardstick(ctx context.Context, cluster client.ObjectKey, machines int) (y yardstick, err error) {
 	s := &corev1.Secret{}
-	if err := b.kube.Get(ctx, client.ObjectKey{Namespace: namespace, Name: clusterName + "-connection"}, s); err != nil {
+	if err := b.kube.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: cluster.Name + "-connection"}, s); err != nil {
 		return y, fmt.Errorf("cannot get the credentials of the cluster: %w", err)
 	}
-	errand := Errand{Kubeconfig: b.lab.Kubeconfig, Talosconfig: s.Data["talosconfig"], Machines: int64(controlPlanes + len(b.workers))}
+	errand := Errand{Kubeconfig: b.lab.Kubeconfig, Talosconfig: s.Data["talosconfig"], Machines: int64(machines)}
 	in, back, err := b.askInBackground(ctx, errand)
 	if err != nil {
 		return y, err
 	}
 	defer back()
+	if err := lab.Pause(ctx, Poll/2); err != nil { // The window must not include the end of its startup.
+		return y, err
+	}
 	p, err := procfs.NewProc(in)
 	if err != nil {
 		return y, fmt.Errorf("cannot read the process statistics of the baseline: %w", err)

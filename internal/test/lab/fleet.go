@@ -81,6 +81,8 @@ type MachineSpec struct {
 	Schematic, TalosVersion string
 	// Installed is true if Talos is already on the disk, as with a disk image.
 	Installed bool
+	// Config is a configuration that is already on the disk. It implies Installed.
+	Config []byte
 }
 
 // Add adds a machine and powers it on. It does not wait for maintenance mode.
@@ -89,6 +91,7 @@ func (f *Fleet) Add(ctx context.Context, spec MachineSpec) (Machine, error) {
 	err := f.call(ctx, http.MethodPost, "/machines", url.Values{
 		"name": {spec.Name}, "address": {spec.Address}, "dhcpAddress": {spec.DHCPAddress}, "uuid": {spec.UUID},
 		"schematic": {spec.Schematic}, "talosVersion": {spec.TalosVersion}, "installed": {strconv.FormatBool(spec.Installed)},
+		"config": {string(spec.Config)},
 	}, &out)
 	return out, err
 }

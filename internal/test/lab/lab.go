@@ -3,6 +3,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,10 +41,16 @@ type Options struct {
 	SharedAPIServer bool
 	// Light omits simulator features that are too expensive with hundreds of machines.
 	Light bool
+	// FakeClusters replaces the etcd members and API servers of simulated clusters with fakes, for hundreds of clusters.
+	FakeClusters bool
 	// Bare omits the provider, its CRDs and its webhooks. The caller installs them.
 	Bare bool
 	// Poll is the poll interval of the provider. 0 selects the short intervals of the demo.
 	Poll time.Duration
+	// MetricsAddress is where the provider serves its metrics. It is optional, and does not work with several replicas.
+	MetricsAddress string
+	// ProviderEnv is added to the environment of the provider, as KEY=value.
+	ProviderEnv []string
 	// NotifyURL receives a POST for each call that changed a machine, before the call returns. It is optional.
 	NotifyURL string
 	// Behind is the address of the workload cluster's API server, if the caller runs a proxy on the cluster endpoint.
@@ -261,6 +268,9 @@ func (l *Lab) startFleet(ctx context.Context) error {
 	if l.o.Light {
 		args = append(args, "--light", "--quiet")
 	}
+	if l.o.FakeClusters {
+		args = append(args, "--fake-clusters")
+	}
 	if l.o.Behind.IsValid() {
 		args = append(args, "--behind", l.o.Behind.String())
 	}
@@ -356,7 +366,7 @@ func (l *Lab) StartProvider(context.Context) (err error) {
 func (l *Lab) startProvider(webhook netip.AddrPort, watched string) (*labkube.Process, error) {
 	args := []string{
 		"--webhook-host=127.0.0.1", "--webhook-port=" + strconv.Itoa(int(webhook.Port())),
-		"--metrics-bind-address=0", "--health-probe-bind-address=0", "--no-leader-election",
+		"--metrics-bind-address=" + cmp.Or(l.o.MetricsAddress, "0"), "--health-probe-bind-address=0", "--no-leader-election",
 	}
 	if watched != "" {
 		args = append(args, "--watch-label-selector="+watched)
@@ -369,7 +379,7 @@ func (l *Lab) startProvider(webhook netip.AddrPort, watched string) (*labkube.Pr
 	}
 	p, err := labkube.StartProcess(labkube.Command{
 		Name: "provider", Path: l.Program("provider"), Log: l.ProviderLog(), Grace: 20 * time.Second,
-		Env:  []string{"KUBECONFIG=" + l.kubeconfig, "POD_NAMESPACE=default", "WEBHOOK_TLS_CERT_DIR=" + l.certs},
+		Env:  append([]string{"KUBECONFIG=" + l.kubeconfig, "POD_NAMESPACE=default", "WEBHOOK_TLS_CERT_DIR=" + l.certs}, l.o.ProviderEnv...),
 		Args: args,
 	})
 	if err != nil {

@@ -102,7 +102,11 @@ func (f *Fleet) etcdChanged(s *system) {
 	if id == "" || f.opts.Light && !s.isControlPlane() {
 		return
 	}
-	systems := f.systems(id)
+	related := f.systems
+	if f.opts.FakeClusters { // Searching all machines would be quadratic in the number of clusters.
+		related = f.controlPlanes
+	}
+	systems := related(id)
 	members, servers := f.serving(systems)
 	c := f.cluster(id)
 	c.updateTrust(systems)

@@ -44,6 +44,9 @@ type Options struct {
 	// Light leaves out what thousands of machines would cost: they do not list the members of their cluster, workers hear of their Nodes
 	// only when those change, and a Node that falls silent stays as it is.
 	Light bool
+	// FakeClusters replaces etcd and Kubernetes with fakes in this process, so that a benchmark can run hundreds of clusters. They serve
+	// the etcd status and Nodes, and need no bootstrap. It requires Kubernetes and Light, but no Binaries.
+	FakeClusters bool
 	// Log gets what a console would show. Default: nothing.
 	Log *slog.Logger
 	// Answering is told each call that a machine has carried out and that may have changed something, before its caller is:
@@ -74,7 +77,7 @@ type Fleet struct {
 	next     netip.Addr                  // where the search for a free address starts
 	shared   *sharedPort                 // nil before the first machine that needs it
 	strays   map[*system][]netip.Prefix  // what configurations give to machines that is not their own address
-	planes   map[*system]struct{}        // that run as control planes
+	planes   map[*system]string          // that run as control planes, with their cluster IDs
 	clusters map[string]*workloadCluster // by cluster ID
 	closed   bool
 }
@@ -103,7 +106,7 @@ func NewFleet(opts Options) (*Fleet, error) {
 	f := &Fleet{
 		opts: opts, log: opts.Log, defs: defs, rpcs: newRPCLog(), registry: newRegistries(),
 		byName: map[string]*Machine{}, byIP: map[netip.Addr]*Machine{}, next: opts.Subnet.Masked().Addr(),
-		strays: map[*system][]netip.Prefix{}, planes: map[*system]struct{}{}, clusters: map[string]*workloadCluster{},
+		strays: map[*system][]netip.Prefix{}, planes: map[*system]string{}, clusters: map[string]*workloadCluster{},
 	}
 	for range 11 {
 		f.next = f.next.Next()

@@ -11,7 +11,7 @@ func (f *Fleet) follow(s *system) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s.ctx.Err() == nil && cfg != nil && cfg.CompleteForBoot() && cfg.Machine().Type().IsControlPlane() {
-		f.planes[s] = struct{}{}
+		f.planes[s] = clusterIDOf(cfg)
 	} else {
 		delete(f.planes, s)
 	}
@@ -40,12 +40,14 @@ func (f *Fleet) forget(s *system) {
 // controlPlanes are the running boots of a cluster's control planes.
 func (f *Fleet) controlPlanes(clusterID string) []*system {
 	f.mu.Lock()
-	all := make([]*system, 0, len(f.planes))
-	for s := range f.planes {
-		all = append(all, s)
+	defer f.mu.Unlock()
+	var all []*system
+	for s, id := range f.planes {
+		if id == clusterID && id != "" {
+			all = append(all, s)
+		}
 	}
-	f.mu.Unlock()
-	return slices.DeleteFunc(all, func(s *system) bool { return clusterID == "" || s.clusterID() != clusterID })
+	return all
 }
 
 // nodeChanged has a machine look at its Node. In a fleet that is not light it does so by itself, and often.

@@ -25,6 +25,10 @@ type Binaries = labkube.Binaries
 
 // newKubernetes makes a cluster's Kubernetes with the PKI of a control plane's configuration.
 func (f *Fleet) newKubernetes(dir string, endpoint netip.AddrPort, cfg config.Config) (kubernetes, error) {
+	if f.opts.FakeClusters {
+		pki := workload.PKI{Kubernetes: cfg.K8sAPIServerCAConfig().IssuingCA()}
+		return workload.NewFake(workload.Options{Endpoint: endpoint, PKI: pki, OnNode: f.nodeChanged})
+	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("cannot make directory: %w", err)
 	}
@@ -73,6 +77,9 @@ func (f *Fleet) addresses() []string {
 
 // newEtcdMember makes the etcd of one boot, with the etcd PKI of the machine's own configuration.
 func (f *Fleet) newEtcdMember(s *system) (etcdService, error) {
+	if f.opts.FakeClusters {
+		return &memoryEtcd{s: s}, nil
+	}
 	cfg := s.activeConfig()
 	if cfg == nil || cfg.Cluster() == nil {
 		return nil, errors.New("the machine has no etcd PKI")

@@ -48,8 +48,8 @@ type Machine struct {
 //	GET  /rpcs?since=N                            []simulator.RPC with a sequence number above N
 //	GET  /traffic                                 simulator.Traffic: connections and bytes of all machines
 //	GET  /faults                                  []simulator.Fault: every fault there is
-//	POST /machines?name=NAME                      add a machine and power it on; address, dhcpAddress, uuid, schematic, talosVersion
-//	                                              and installed are optional
+//	POST /machines?name=NAME                      add a machine and power it on; address, dhcpAddress, uuid, schematic, talosVersion,
+//	                                              installed and config are optional
 //	DELETE /machines/{name}                       destroy a machine, and free its name and addresses
 //	POST /machines/{name}/faults/{fault}?on=BOOL  switch a fault
 //	POST /machines/{name}/power?on=BOOL           switch the power; off returns when the machine is dark
@@ -119,6 +119,9 @@ func addMachine(f *simulator.Fleet, w http.ResponseWriter, r *http.Request) {
 	spec := simulator.MachineSpec{
 		Name: query.Get("name"), UUID: query.Get("uuid"), Schematic: query.Get("schematic"), TalosVersion: query.Get("talosVersion"),
 		Installed: query.Get("installed") == "true",
+	}
+	if config := query.Get("config"); config != "" {
+		spec.Config, spec.Installed = []byte(config), true
 	}
 	for name, address := range map[string]*netip.Addr{"address": &spec.Address, "dhcpAddress": &spec.DHCPAddress} {
 		if err := address.UnmarshalText([]byte(query.Get(name))); err != nil { // An empty text selects the default.

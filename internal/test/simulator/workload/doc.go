@@ -4,7 +4,8 @@
 // These parts are real: the API with admission, RBAC and certificates from the cluster's CAs; scheduling, PodDisruptionBudgets, evictions
 // and garbage collection; and Nodes that become NotReady when their kubelet stops reporting. There are no containers, so a pod is Running
 // as soon as its kubelet observes it. One controller manager serves all control planes. So does one scheduler, unless the cluster has
-// Binaries.Releases. Like Talos, the package must never delete a Node object. It must never depend on the product under test.
+// Binaries.Releases. Like Talos, the package must never delete a Node object. It must never depend on the product under test. A Fake
+// replaces all of this in benchmarks.
 //
 //	cluster endpoint ─┬─> cp-1:6443 ──> kube-apiserver ──> etcd of cp-1
 //	                  └─> cp-2:6443 ──> kube-apiserver ──> etcd of cp-2
