@@ -16,6 +16,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/quota"
 	"github.com/maesh/provider-ichor/internal/spec"
 )
 
@@ -26,6 +27,9 @@ const (
 	checkPageObjects = 20
 	checkPageBytes   = 2 << 20
 )
+
+// runningChecks limits the concurrent rollout checks of the process and of each namespace. Each holds one decoded page in memory.
+var runningChecks = quota.New(8, 2)
 
 // An ObjectSource provides the dynamic client of a workload cluster.
 type ObjectSource interface {
@@ -39,11 +43,7 @@ func FirstFailedCheck(ctx context.Context, a ObjectSource, kube kubernetes.Inter
 		why := ""
 		objects, err := checkedResource(a, kube, c)
 		if err == nil {
-			err = runningChecks.start(ctx, cluster.GetNamespace())
-		}
-		if err == nil {
-			why, err = evaluatePages(connect.WithResponseLimit(ctx, checkPageBytes), objects, c)
-			runningChecks.finish(cluster.GetNamespace())
+			why, err = evaluateInTurn(ctx, cluster.GetNamespace(), objects, c)
 		}
 		if errors.As(err, new(*http.MaxBytesError)) {
 			err = fmt.Errorf("a page of up to %d objects is larger than %d MiB; specify a name", checkPageObjects, checkPageBytes>>20)
@@ -78,6 +78,16 @@ func checkedResource(a ObjectSource, kube kubernetes.Interface, c v1alpha1.Rollo
 		return nil, err
 	}
 	return objects.Resource(version.WithResource(served.APIResources[i].Name)).Namespace(c.Namespace), nil
+}
+
+// evaluateInTurn waits until the namespace may run a check, and evaluates it.
+func evaluateInTurn(ctx context.Context, namespace string, objects dynamic.ResourceInterface, c v1alpha1.RolloutCheck) (string, error) {
+	release, ok := runningChecks.Acquire(ctx, namespace, 1)
+	if !ok {
+		return "", errors.New("other rollout checks use the capacity of the namespace or of the provider")
+	}
+	defer release()
+	return evaluatePages(connect.WithResponseLimit(ctx, checkPageBytes), objects, c)
 }
 
 // evaluatePages evaluates a check on one page at a time, and returns why it fails.

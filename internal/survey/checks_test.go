@@ -51,25 +51,6 @@ func (c pagedClient) List(_ context.Context, o metav1.ListOptions) (*unstructure
 	return list, nil
 }
 
-func TestChecksAreLimited(t *testing.T) {
-	slots := &checkSlots{}
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	started := ""
-	for _, namespace := range "aaabbbcccddde" {
-		if slots.start(ended, string(namespace)) == nil {
-			started += string(namespace)
-		}
-	}
-	if started != "aabbccdd" {
-		t.Errorf("the checks of %q started, want two for each of four namespaces", started)
-	}
-	go slots.finish("a")
-	if err := slots.start(t.Context(), "e"); err != nil {
-		t.Error(err)
-	}
-}
-
 func TestChecks(t *testing.T) {
 	ceph := func(namespace, health string) runtime.Object {
 		return &unstructured.Unstructured{Object: map[string]any{

@@ -81,12 +81,6 @@ func (j *Validator) renderEitherForm(ctx context.Context, c *v1alpha1.TalosClust
 func (j *Validator) renderAs(
 	ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, beganWith, definer string,
 ) renderResult {
-	select {
-	case j.slots <- struct{}{}:
-		defer func() { <-j.slots }()
-	case <-ctx.Done():
-		return renderResult{err: ctx.Err()}
-	}
 	bundle, err := machineconfig.Sample()
 	if err != nil {
 		return renderResult{err: err}
@@ -109,6 +103,14 @@ func (j *Validator) renderAs(
 		default:
 			in.Patches = append(in.Patches, p.Load(data))
 		}
+	}
+	if cost := in.Cost(); cost > 0 {
+		// Admission has its own share, so that the reconciles of a namespace cannot delay the correction of its patches.
+		release, ok := machineconfig.Memory.Acquire(ctx, "admission/"+m.GetNamespace(), cost)
+		if !ok {
+			return renderResult{err: fmt.Errorf("other large configurations use the memory of the provider; try again: %w", ctx.Err())}
+		}
+		defer release()
 	}
 	var config []byte
 	if config, v.err = machineconfig.Render(in); v.err == nil {

@@ -16,13 +16,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// maxConcurrentRenders limits the memory that validation uses for patches.
-const maxConcurrentRenders = 2
-
 // A Validator renders configurations in the same way as the controllers, but with sample keys, and validates them with the Talos
 // machinery. It never reads a Secret, because its errors could reveal the content to users who may not read it.
 type Validator struct {
-	slots      chan struct{}
 	cache      renderCache
 	configMaps ConfigMapLookup
 	// previous renders the state before a change, if that has other ConfigMaps. It may be nil.
@@ -34,7 +30,7 @@ type ConfigMapLookup func(ctx context.Context, namespace, name string) *corev1.C
 
 // New returns a Validator that is safe for concurrent use. If configMaps is nil, it skips the patches in ConfigMaps.
 func New(configMaps ConfigMapLookup) *Validator {
-	return &Validator{configMaps: configMaps, slots: make(chan struct{}, maxConcurrentRenders)}
+	return &Validator{configMaps: configMaps}
 }
 
 // UsePrevious makes Review read the patches of the previous state from other ConfigMaps. It must precede the first use.

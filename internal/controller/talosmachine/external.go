@@ -92,7 +92,8 @@ func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (_ man
 	switch e.observed.action {
 	case noAction:
 	case actionInstall:
-		if err = e.install(ctx, mg); errors.Is(err, errClusterStarting) || errors.Is(err, errLeftMaintenance) {
+		if err = e.install(ctx, mg); errors.Is(err, errClusterStarting) || errors.Is(err, errLeftMaintenance) ||
+			errors.Is(err, drift.ErrNoMemory) {
 			err = nil
 		}
 	case actionRejoin:

@@ -5,6 +5,7 @@ package drift
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -113,6 +114,9 @@ type comparison struct {
 func (d *Detector) Detect(ctx context.Context, in Input) (Result, error) {
 	c := &comparison{Detector: d, Input: in, talos: in.talosBuild()}
 	err := c.run(ctx)
+	if errors.Is(err, ErrNoMemory) {
+		c.result.Config.Active, err = facts.Unknown[bool](err.Error()), nil
+	}
 	return c.result, err
 }
 

@@ -81,7 +81,7 @@ func (s Subject) input(ctx context.Context, version string, running []byte) (mac
 		}
 	}
 	in.Given, in.Patches, in.Running, in.ContractVersion = last.Kubernetes, patches, running, version
-	return in, nil
+	return in, reserve(ctx, in)
 }
 
 // patches reads the patches of the machine in the order in which they apply.

@@ -63,6 +63,8 @@ func checkSizes(patches []Patch) error {
 // A meter adds up the size of YAML or JSON values. It stops at the first exceeded limit, which also ends alias cycles.
 type meter struct {
 	values, size, documents, relocations int
+	// hasList is true if a YAML document is a list, like a JSON 6902 patch.
+	hasList bool
 }
 
 // count adds one value with its text, which is empty for a map or a list.
@@ -110,6 +112,7 @@ func (m *meter) measureYAML(data []byte) error {
 	d := yaml.NewDecoder(bytes.NewReader(data))
 	for n := (yaml.Node{}); d.Decode(&n) == nil; n = (yaml.Node{}) {
 		m.documents++
+		m.hasList = m.hasList || (len(n.Content) > 0 && n.Content[0].Kind == yaml.SequenceNode)
 		if err := m.measureNode(&n, -1); err != nil {
 			return err
 		}

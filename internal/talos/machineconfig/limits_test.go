@@ -169,3 +169,27 @@ func TestHarmlessYAMLAliasesAreAccepted(t *testing.T) {
 		t.Errorf("got %v", got[`machine.sysfs["vm.x"]`])
 	}
 }
+
+func TestCost(t *testing.T) {
+	laughs := "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n"
+	for i := range 3 {
+		laughs += fmt.Sprintf("a%d: &a%[1]d [%s]\n", i+1, strings.Repeat(fmt.Sprintf("*a%d, ", i), 20))
+	}
+	for name, tc := range map[string]struct {
+		patch       string
+		least, most int64
+	}{
+		"Ordinary":   {extraConfig("a: b"), 0, 0},
+		"Operations": {`[{"op":"add","path":"/machine/env","value":{"A":"1"}}]`, 0, 0},
+		"CNI":        {manifestPatch("cni", 300<<10), freeCost, 32 << 20},
+		"ManyValues": {extraConfig("a: [" + strings.Repeat("0,", 99_000) + "]"), 190 << 20, maxCost},
+		"Aliases":    {laughs, 190 << 20, maxCost},
+		"Copy":       {`[{"op":"\u0063opy","from":"/machine","path":"/machine/kubelet/extraConfig"}]`, maxCost, maxCost},
+		"OnlyJSON":   {`[{"op":"add","path":"/a","value":["\ud83d\ude00"` + strings.Repeat(",0", 99_000) + `]}]`, maxCost, maxCost},
+	} {
+		in := Input{Patches: patches(tc.patch)}
+		if got := in.Cost(); got < tc.least || got > tc.most {
+			t.Errorf("%s costs %d MiB, want %d to %d", name, got>>20, tc.least>>20, tc.most>>20)
+		}
+	}
+}

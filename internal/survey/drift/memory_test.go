@@ -1,0 +1,51 @@
+package drift
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+)
+
+func TestLargeConfigurationsTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		inputs := map[string]machineconfig.Input{
+			"heavy": {Running: bytes.Repeat([]byte("key: value\n"), 200_000)},
+			"other": {Running: bytes.Repeat([]byte("key: value\n"), 10_000)},
+		}
+		refused := 0
+		r := LimitMemory(reconcile.Func(func(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
+			if err := reserve(ctx, inputs[req.Namespace]); errors.Is(err, ErrNoMemory) {
+				refused++
+			} else {
+				<-time.After(time.Minute)
+			}
+			return reconcile.Result{RequeueAfter: time.Hour}, nil
+		}))
+		run := func(namespace, name string) (took, next time.Duration) {
+			began := time.Now()
+			result, _ := r.Reconcile(t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: name}})
+			return time.Since(began), result.RequeueAfter
+		}
+		go run("heavy", "first")
+		synctest.Wait()
+		if took, next := run("heavy", "second"); took != 0 || next != time.Second || refused != 1 {
+			t.Errorf("a second large configuration was kept for %s and is retried after %s; want it dropped at once", took, next)
+		}
+		other := make(chan time.Duration)
+		go func() { took, _ := run("other", "first"); other <- took }()
+		if took, next := run("heavy", "second"); took != 2*time.Minute || next != time.Hour || refused != 1 {
+			t.Errorf("the retry took %s and is repeated after %s; want it to wait for its turn", took, next)
+		}
+		if took := <-other; took != time.Minute {
+			t.Errorf("another namespace waited for %s", took-time.Minute)
+		}
+	})
+}
