@@ -1,6 +1,7 @@
 package ratelimit
 
 import (
+	"cmp"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -10,6 +11,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
 const (
@@ -23,7 +26,10 @@ const (
 
 // A queue returns the most urgent due object whenever the rate limit allows another reconcile.
 type queue struct {
+	// PriorityQueue holds each request until it is due, and scheduler holds it from then on.
 	priorityqueue.PriorityQueue[reconcile.Request]
+
+	scheduler *scheduler
 
 	limiter *Limiter
 	name    string
@@ -43,21 +49,51 @@ func newQueue(
 	backoff workqueue.TypedRateLimiter[reconcile.Request],
 	kube client.Client,
 	kind client.Object,
+	workers int,
 ) *queue {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.due[name] = map[reconcile.Request]time.Time{}
-	return &queue{
+	q := &queue{
 		PriorityQueue: priorityqueue.New(name, func(o *priorityqueue.Opts[reconcile.Request]) { o.RateLimiter = backoff }),
 		limiter:       p, name: name, backoff: backoff, kube: kube, kind: kind,
-		nextWorker: make(chan struct{}, 1), done: make(chan struct{}),
+		nextWorker: make(chan struct{}, 1), done: make(chan struct{}), scheduler: newScheduler(workers),
 	}
+	go q.scheduleDue()
+	return q
+}
+
+func (q *queue) scheduleDue() {
+	for {
+		r, priority, shutdown := q.PriorityQueue.GetWithPriority()
+		if shutdown {
+			return
+		}
+		q.PriorityQueue.Done(r)
+		to := lane{group: group{namespace: r.Namespace, cluster: r.Name}, priority: priority}
+		switch o := q.object(r).(type) {
+		case *v1alpha1.TalosMachine:
+			to.cluster = cmp.Or(o.ClusterName(), r.Name)
+		case *v1alpha1.TalosOperation:
+			to.cluster = o.Spec.ClusterRef.Name
+		}
+		q.scheduler.add(r, to)
+	}
+}
+
+// object returns the cached object of a request, or nil. It must not be modified.
+func (q *queue) object(r reconcile.Request) client.Object {
+	o, ok := q.kind.DeepCopyObject().(client.Object)
+	if !ok || q.kube.Get(wait.ContextForChannel(q.done), r.NamespacedName, o, client.UnsafeDisableDeepCopy) != nil {
+		return nil
+	}
+	return o
 }
 
 // isUrgent reports whether an object has work in progress.
 func (q *queue) isUrgent(r reconcile.Request) bool {
-	o, ok := q.kind.DeepCopyObject().(client.Object)
-	return ok && q.kube.Get(wait.ContextForChannel(q.done), r.NamespacedName, o, client.UnsafeDisableDeepCopy) == nil && isInProgress(o)
+	o := q.object(r)
+	return o != nil && isInProgress(o)
 }
 
 // GetWithPriority first waits for the rate limit and then for a due object.
@@ -72,10 +108,16 @@ func (q *queue) GetWithPriority() (reconcile.Request, int, bool) {
 		case <-q.done:
 		}
 	}
-	r, priority, shutdown := q.PriorityQueue.GetWithPriority()
-	q.limiter.recordStart(q.name, r)
-	return r, priority, shutdown
+	r, ok := q.scheduler.next()
+	q.limiter.recordStart(q.name, r.Request)
+	return r.Request, r.priority, !ok
 }
+
+// Done ends the reconcile of a request.
+func (q *queue) Done(r reconcile.Request) { q.scheduler.finish(r) }
+
+// Len returns the number of due requests.
+func (q *queue) Len() int { return q.scheduler.length() }
 
 // Get is GetWithPriority without the priority.
 func (q *queue) Get() (reconcile.Request, bool) {
@@ -118,6 +160,7 @@ func (q *queue) AddRateLimited(r reconcile.Request) {
 // ShutDown stops the queue and unblocks all workers.
 func (q *queue) ShutDown() {
 	close(q.done)
+	q.scheduler.stop()
 	q.PriorityQueue.ShutDown()
 }
 

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// DefaultConcurrency is the default maximum of concurrent reconciles per controller. An unreachable machine occupies a worker for ten
-	// seconds, and a rack of unreachable machines must not occupy all workers.
-	DefaultConcurrency = 100
+	// DefaultConcurrency is the default maximum of concurrent reconciles per controller. An unreachable machine occupies a worker for up to
+	// fifteen seconds, and hundreds of them must not occupy all workers.
+	DefaultConcurrency = 500
 
 	// minRate is the lower bound of the automatic rate, in reconciles per second.
 	minRate = 40
@@ -67,7 +67,7 @@ func (p *Limiter) Options(kube client.Client, kind client.Object, o controller.O
 	o.NewQueue = func(
 		name string, backoff workqueue.TypedRateLimiter[reconcile.Request],
 	) workqueue.TypedRateLimitingInterface[reconcile.Request] {
-		return newQueue(p, name, backoff, kube, kind)
+		return newQueue(p, name, backoff, kube, kind, o.MaxConcurrentReconciles)
 	}
 	return o
 }

@@ -266,7 +266,7 @@ func TestCoalesce(t *testing.T) {
 	for objects, want := range map[int]int{10: 600, 10_000: 12} {
 		synctest.Test(t, func(t *testing.T) {
 			p := New(clock.RealClock{}, poll, 0)
-			counted, q := machines(objects).start(t.Context(), p), newQueue(p, "clusters", nil, machines(0), &v1alpha1.TalosMachine{})
+			counted, q := machines(objects).start(t.Context(), p), newQueue(p, "clusters", nil, machines(0), &v1alpha1.TalosMachine{}, 1)
 			defer counted.ShutDown()
 			defer q.ShutDown()
 			passes := 0

@@ -57,7 +57,7 @@ func request(ctx context.Context, api http.RoundTripper, method, path string) er
 func crowd(ctx context.Context, api http.RoundTripper, times int) time.Duration {
 	began := time.Now()
 	var passes sync.WaitGroup
-	for range DefaultConcurrency {
+	for range clusterWorkers {
 		passes.Go(func() {
 			for range times {
 				_ = request(ctx, api, http.MethodPut, machinePath)
@@ -94,7 +94,7 @@ func TestThrottlingLimitsRejectedRequests(t *testing.T) {
 func TestNoLimitWithoutRejections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &busyServer{}
-		s.seats.Store(DefaultConcurrency)
+		s.seats.Store(clusterWorkers)
 		if took := crowd(t.Context(), Throttled(s, clock.RealClock{}), 1); took != answerTakes {
 			t.Errorf("before any refusal all were answered in %s, want %s", took, answerTakes)
 		}
@@ -147,7 +147,7 @@ func TestCanceledQueuedWriteIsNotSent(t *testing.T) {
 func TestWebhookDoesNotQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := refusedOnce(t.Context())
-		for range DefaultConcurrency {
+		for range clusterWorkers {
 			go func() { _ = request(t.Context(), api, http.MethodGet, hangingPath) }()
 		}
 		synctest.Wait()
