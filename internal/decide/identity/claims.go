@@ -30,11 +30,17 @@ func (c Claim) Conflicts(d Claim) bool {
 // Blocks reports whether c keeps the provider from changing the machine of d. Machines with one UUID block each other until both have
 // pinned their hardware addresses, because a call could otherwise reach the wrong one. A newcomer never blocks a cluster member.
 func (c Claim) Blocks(d Claim) bool {
-	if d.IsEstablished && !c.IsEstablished {
+	if d.IsEstablished && (!c.IsEstablished || (c.Namespace != d.Namespace && !c.hasReached(d))) {
 		return false
 	}
 	pinned := c.Pin != "" && d.Pin != "" && c.Qualified != d.Qualified
 	return c.Conflicts(d) || (c.overlaps(d) && !pinned)
+}
+
+// hasReached reports whether the provider has read the UUID of d's machine through c, or does not know that UUID yet. A tenant can
+// set the annotations that make a claim established, but not the status. A cluster member responds only to the PKI of its cluster.
+func (c Claim) hasReached(d Claim) bool {
+	return d.Confirmed[1] == "" || strings.EqualFold(c.Confirmed[1], d.Confirmed[1])
 }
 
 // countsAgainst reports whether c is another claim that d must respect. An unapproved claim never counts in another namespace;

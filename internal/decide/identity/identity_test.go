@@ -22,20 +22,30 @@ func claim(name, pin string) Claim {
 }
 
 func TestClaims(t *testing.T) {
+	members := func(other, own *Claim, observed string) {
+		own.IsEstablished, own.Confirmed[1] = true, "u"
+		other.IsEstablished, other.Confirmed[1], other.Namespace = true, observed, "b"
+	}
 	for name, tc := range map[string]struct {
 		change func(other, own *Claim)
 		// want has the results of Conflicts, Blocks and SharesUUID.
 		want string
 	}{
-		"SameUUID":             {func(_, _ *Claim) {}, "true true true"},
-		"Itself":               {func(other, own *Claim) { *other = *own }, "false false false"},
-		"Removed":              {func(other, _ *Claim) { other.IsRemoved = true }, "false false false"},
-		"OnlyAddress":          {func(other, own *Claim) { other.UUID, other.Address = "", own.Address }, "true true false"},
-		"Newcomer":             {func(_, own *Claim) { own.IsEstablished = true }, "true false true"},
-		"Unapproved":           {func(other, _ *Claim) { other.IsApproved = false }, "false false true"},
-		"UnconfirmedElsewhere": {func(other, _ *Claim) { other.Namespace, other.Confirmed = "b", [2]string{} }, "false false false"},
-		"BothPinned":           {func(other, own *Claim) { *other, *own = claim("other", "x"), claim("own", "y") }, "false false true"},
-		"OnePinned":            {func(other, own *Claim) { *other, own.Observed = claim("other", "x"), []string{"y"} }, "false true true"},
+		"SameUUID":              {func(_, _ *Claim) {}, "true true true"},
+		"Itself":                {func(other, own *Claim) { *other = *own }, "false false false"},
+		"Removed":               {func(other, _ *Claim) { other.IsRemoved = true }, "false false false"},
+		"OnlyAddress":           {func(other, own *Claim) { other.UUID, other.Address = "", own.Address }, "true true false"},
+		"Newcomer":              {func(_, own *Claim) { own.IsEstablished = true }, "true false true"},
+		"Unapproved":            {func(other, _ *Claim) { other.IsApproved = false }, "false false true"},
+		"UnconfirmedElsewhere":  {func(other, _ *Claim) { other.Namespace, other.Confirmed = "b", [2]string{} }, "false false false"},
+		"ForgedMemberElsewhere": {func(other, own *Claim) { members(other, own, "") }, "true false true"},
+		"MovedMemberElsewhere": {func(other, own *Claim) {
+			members(other, own, "v")
+			other.UUID, other.Address = "v", own.Address
+		}, "true false false"},
+		"SameMemberElsewhere": {func(other, own *Claim) { members(other, own, "u") }, "true true true"},
+		"BothPinned":          {func(other, own *Claim) { *other, *own = claim("other", "x"), claim("own", "y") }, "false false true"},
+		"OnePinned":           {func(other, own *Claim) { *other, own.Observed = claim("other", "x"), []string{"y"} }, "false true true"},
 		"TwoCardsOfOneMachine": {func(other, own *Claim) {
 			*other, *own = claim("other", "x"), claim("own", "y")
 			other.Observed = []string{"x", "y"}
