@@ -174,6 +174,11 @@ data:
     if is("Synced", "False") then
       return health("Degraded", "Synced")
     end
+    -- A claim is synced before its composite is reconciled, so its other conditions may describe the previous spec.
+    local claim = conditions.ClaimObserved
+    if obj.kind == "TalosTopologyClaim" and claim ~= nil and claim.message ~= "Generation " .. tostring(obj.metadata.generation) then
+      return { status = "Progressing", message = "Crossplane has not reconciled the latest change yet" }
+    end
     if because("ClusterReady", { EtcdAlarm = true, EtcdSplit = true, PKIMissing = true, QuorumLost = true }) then
       return health("Degraded", "ClusterReady")
     end

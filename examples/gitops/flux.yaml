@@ -88,6 +88,8 @@ spec:
         ['Ready', 'Synced', 'ClusterReady', 'MachinesReady', 'MachinesUpToDate'].all(t,
           status.conditions.exists(c, c.type == t && c.status == 'True')) &&
         !status.conditions.exists(c, c.type == 'VMsReady' && c.status != 'True') &&
+        !status.conditions.exists(c, c.type == 'ClaimObserved' && kind == 'TalosTopologyClaim' &&
+          (c.status != 'True' || c.message != 'Generation ' + string(metadata.generation))) &&
         status.conditions.exists(c, c.type == 'Removal' && c.reason == 'NothingToRemove')
     - apiVersion: topology.ichor.maesh.dev/v1alpha1
       kind: TalosTopologyClaim

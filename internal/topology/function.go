@@ -65,10 +65,11 @@ func compose(req *fnv1.RunFunctionRequest, rsp *fnv1.RunFunctionResponse, now ti
 	if err != nil {
 		return err
 	}
+	claim := claimObserved(req, in.Spec)
 	switch isBreakerOpen := !in.LookedAt.IsZero(); {
 	case plan.isBetweenSteps(in), isBreakerOpen && len(plan.VMs) > 0:
 		rsp.Meta.Ttl = durationpb.New(stepTTL)
-	case isBreakerOpen, !in.isSettled(plan):
+	case isBreakerOpen, !in.isSettled(plan), claim.GetReason() == topology.ReasonSpecDiffers: // No event follows if the claim was stale.
 		rsp.Meta.Ttl = durationpb.New(activeTTL)
 	}
 	objects, err := Render(in, plan)
@@ -82,6 +83,9 @@ func compose(req *fnv1.RunFunctionRequest, rsp *fnv1.RunFunctionResponse, now ti
 	rsp.Desired = mergeDesired(in, req.GetDesired(), objects, status)
 	rsp.Requirements = requirements(in, plan)
 	rsp.Conditions = append(rsp.GetConditions(), Conditions(in, plan)...)
+	if claim != nil {
+		rsp.Conditions = append(rsp.Conditions, claim)
+	}
 	if plan.SpecErr != nil {
 		response.Warning(rsp, plan.SpecErr).TargetCompositeAndClaim()
 	}
@@ -110,7 +114,7 @@ func mergeDesired(in *Input, before *fnv1.State, objects map[string]*fnv1.Resour
 }
 
 // requirements requests every TalosMachine with the label of the topology, which includes dropped machines until they are deleted. It
-// also requests the remaining objects of an earlier topology with the same name, and the inventories and classes that the spec refers to.
+// also requests the claim, the remaining objects of an earlier topology with the same name, and the inventories and classes in the spec.
 func requirements(in *Input, p Plan) *fnv1.Requirements {
 	all := map[string]*fnv1.ResourceSelector{
 		requiredCluster: {
@@ -128,6 +132,7 @@ func requirements(in *Input, p Plan) *fnv1.Requirements {
 			},
 		},
 	}
+	requireClaim(in, all)
 	requireInventories(in, all)
 	requireClasses(in, all)
 	requireReservations(in, p, all)

@@ -19,6 +19,9 @@ const (
 	TypeVMsReady = "VMsReady"
 	// TypeSelfManaged mirrors the condition of the composed TalosCluster, if that has one.
 	TypeSelfManaged = "SelfManaged"
+	// TypeClaimObserved reports whether the other conditions describe the spec of the claim. Only a claim and its composite have this
+	// condition. Health checks compare its message, such as "Generation 3", with the generation of the claim.
+	TypeClaimObserved = "ClaimObserved"
 	// TypeRemoval reports which machine in spec.removals is being removed, or why no removal can start.
 	TypeRemoval = "Removal"
 	// TypeDeletionProtected reports whether the topology is protected from deletion. The message explains how to allow the deletion.
@@ -31,6 +34,14 @@ const (
 	ReasonValid = "Valid"
 	// ReasonInvalid means that a value is missing or invalid. The message names the field. The composed resources are not changed.
 	ReasonInvalid = "Invalid"
+)
+
+// ClaimObserved reasons (topology).
+const (
+	// ReasonSpecMatches means that the composite has the spec of the claim generation in the message.
+	ReasonSpecMatches = "SpecMatches"
+	// ReasonSpecDiffers means that the composite and the claim have different specs. This is normal for a few seconds after a change.
+	ReasonSpecDiffers = "SpecDiffers"
 )
 
 // ClusterReady and MachinesReady reasons (topology). These conditions can also have the Ready reasons of a TalosCluster.

@@ -1,6 +1,7 @@
 package gitops
 
 import (
+	"fmt"
 	"maps"
 	"testing"
 
@@ -220,10 +221,17 @@ func topologySamples() map[string]sample {
 	with := func(more ...change) *unstructured.Unstructured {
 		return object(kind, append(base[:len(base):len(base)], more...)...)
 	}
+	const notReconciled = "Crossplane has not reconciled the latest change yet"
+	observed := func(offset int64) change {
+		return yes("ClaimObserved", "SpecMatches", fmt.Sprintf("Generation %d", with().GetGeneration()+offset))
+	}
 	return map[string]sample{
 		"TopologyNotSeen": {kind, object(kind), progressing, "Crossplane has not reconciled the resource yet", inProgress},
 		"TopologyReady":   {kind, with(), healthy, "", current},
-		"TopologyChanged": {kind, with(changed), progressing, "Crossplane has not reconciled the latest change yet", inProgress},
+		"TopologyChanged": {kind, with(changed), progressing, notReconciled, inProgress},
+		"ClaimObserved":   {kind, with(observed(0)), healthy, "", current},
+		"ClaimOnlySynced": {kind, with(observed(-1)), progressing, notReconciled, inProgress},
+		"ClaimDiffers":    {kind, with(no("ClaimObserved", "SpecDiffers", "not yet")), progressing, notReconciled, inProgress},
 		"TopologyComesUp": {
 			kind,
 			with(no("Ready", "Creating", ""), no("ClusterReady", "Bootstrapping", "sent to cp-1")),

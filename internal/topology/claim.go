@@ -1,0 +1,43 @@
+package topology
+
+import (
+	"fmt"
+
+	fnv1 "github.com/crossplane/function-sdk-go/proto/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+)
+
+// requiredClaim names the requirement for the claim of the topology.
+const requiredClaim = "claim"
+
+func requireClaim(in *Input, all map[string]*fnv1.ResourceSelector) {
+	if o := &in.Owner; o.Claim != "" {
+		all[requiredClaim] = &fnv1.ResourceSelector{
+			ApiVersion: o.ClaimAPIVersion, Kind: o.ClaimKind, Namespace: &o.Namespace, Match: &fnv1.ResourceSelector_MatchName{MatchName: o.Claim},
+		}
+	}
+}
+
+// claimObserved returns the ClaimObserved condition, or nil if the request has no readable claim.
+//
+// Crossplane marks a claim as synced as soon as it has copied the spec, and then copies the older conditions of the composite. The
+// generation is in a condition, because Crossplane writes the other status fields before the conditions.
+func claimObserved(req *fnv1.RunFunctionRequest, composed topology.TalosTopologySpec) *fnv1.Condition {
+	var claim struct {
+		Metadata metav1.ObjectMeta          `json:"metadata"`
+		Spec     topology.TalosTopologySpec `json:"spec"`
+	}
+	found := req.GetRequiredResources()[requiredClaim].GetItems()
+	switch {
+	case len(found) != 1 || decode(found[0].GetResource(), &claim) != nil:
+		return nil
+	case !equality.Semantic.DeepEqual(claim.Spec, composed):
+		return newCondition(topology.TypeClaimObserved, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonSpecDiffers,
+			"The composite does not have the spec of the claim yet. If this lasts, undo any direct edit of the composite")
+	}
+	return newCondition(topology.TypeClaimObserved, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonSpecMatches,
+		fmt.Sprintf("Generation %d", claim.Metadata.Generation))
+}

@@ -1,0 +1,47 @@
+package topology
+
+import (
+	"testing"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+)
+
+func TestClaimObservedNamesOnlyTheComposedGeneration(t *testing.T) {
+	c := newCore(t)
+	if err := c.declare("", true); err != nil {
+		t.Fatal(err)
+	}
+	claim := c.xr.DeepCopy()
+	claim.SetKind(topology.KindClaim)
+	claim.SetNamespace("default")
+	claim.SetName("prod")
+	unstructured.RemoveNestedField(claim.Object, "spec", "claimRef")
+	c.objects["claim"] = claim
+	upgrade := func(u *unstructured.Unstructured) {
+		if err := unstructured.SetNestedField(u.Object, "v1.13.10", "spec", "versions", "talos"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, step := range []struct {
+		change          func()
+		reason, message string
+	}{
+		{func() { claim.SetGeneration(3) }, topology.ReasonSpecMatches, "Generation 3"},
+		{func() { claim.SetGeneration(4); upgrade(claim) }, topology.ReasonSpecDiffers, ""},
+		{func() { upgrade(c.xr) }, topology.ReasonSpecMatches, "Generation 4"},
+		{func() { delete(c.objects, "claim") }, "", ""},
+	} {
+		step.change()
+		reason, message := "", ""
+		for _, condition := range c.run(c.request()).GetConditions() {
+			if condition.GetType() == topology.TypeClaimObserved {
+				reason, message = condition.GetReason(), condition.GetMessage()
+			}
+		}
+		if reason != step.reason || (step.message != "" && message != step.message) {
+			t.Errorf("got %s %q, want %s %q", reason, message, step.reason, step.message)
+		}
+	}
+}
