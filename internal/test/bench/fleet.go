@@ -56,8 +56,7 @@ func (f *fleet) run(ctx context.Context) (err error) {
 		if err := f.growTo(ctx, n); err != nil {
 			return fmt.Errorf("cannot create %d clusters: %w", n, err)
 		}
-		f.progressf("%d clusters are ready after %s; settling for %s, then measuring for %s",
-			n, time.Since(began).Round(time.Second), f.o.Settle, f.o.Window)
+		f.progressf("%d clusters are ready after %s; replacing the provider with the baseline", n, time.Since(began).Round(time.Second))
 		s := fleetSample{clusters: n}
 		err := f.measureIdle(ctx, &s)
 		if err == nil {
@@ -70,26 +69,31 @@ func (f *fleet) run(ctx context.Context) (err error) {
 	return nil
 }
 
-// measureIdle measures the idle provider, the baseline and a restart.
-func (f *fleet) measureIdle(ctx context.Context, s *fleetSample) (err error) {
-	if err := lab.Pause(ctx, f.o.Settle); err != nil {
-		return err
-	}
-	if s.sample, err = f.measure(ctx, len(f.machines())); err != nil {
-		return err
-	}
-	if s.first, s.status, err = f.measureCommand(ctx); err != nil {
-		return err
-	}
-	f.progressf("idle: %d MiB and %.2f s of CPU per minute; replacing the provider with the baseline", s.resident>>20, s.perMinute(s.cpu))
+// measureIdle measures the baseline, a restart and the idle provider. Both processes are measured after a start with all clusters.
+func (f *fleet) measureIdle(ctx context.Context, s *fleetSample) error {
 	if err := f.lab.KillProvider(); err != nil {
 		return err
 	}
-	if s.yardstick, err = f.measureYardstick(ctx, f.clusters[0].key, s.machines); err != nil {
+	machines := len(f.machines())
+	baseline, err := f.measureYardstick(ctx, f.clusters[0].key, machines)
+	if err != nil {
 		return err
 	}
-	f.progressf("baseline: %d MiB and %.2f s of CPU per minute; restarting the provider", s.yardstick.resident>>20, s.yardstick.cpu)
-	s.restart, err = f.restart(ctx)
+	f.progressf("baseline: %d MiB and %.2f s of CPU per minute; restarting the provider", baseline.resident>>20, baseline.cpu)
+	restart, err := f.restart(ctx)
+	if err != nil {
+		return err
+	}
+	f.progressf("restarted in %s; settling for %s, then measuring for %s", short(restart), f.o.Settle, f.o.Window)
+	if err := lab.Pause(ctx, f.o.Settle); err != nil {
+		return err
+	}
+	if s.sample, err = f.measure(ctx, machines); err != nil {
+		return err
+	}
+	f.progressf("idle: %d MiB and %.2f s of CPU per minute", s.resident>>20, s.perMinute(s.cpu))
+	s.yardstick, s.restart = baseline, restart
+	s.first, s.status, err = f.measureCommand(ctx)
 	return err
 }
 

@@ -49,6 +49,7 @@ func (f *fleet) growTo(ctx context.Context, n int) error {
 	// Small batches keep the provider from falling behind, which would inflate its memory.
 	const batch = 50
 	for ; first < n; first += batch {
+		f.progressf("adding clusters %d to %d", first+1, min(first+batch, n))
 		if err := each(ctx, f.clusters[first:min(first+batch, n)], f.adoptCluster); err != nil {
 			return err
 		}

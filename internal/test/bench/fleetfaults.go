@@ -72,7 +72,7 @@ func stagger(
 
 func (f *fleet) measureFaults(ctx context.Context, s *fleetSample) (err error) {
 	failing := f.clusters[:min(len(f.clusters), etcdFailures)]
-	f.progressf("restarted in %s; stopping an etcd member in %d clusters", short(s.restart), len(failing))
+	f.progressf("stopping an etcd member in %d clusters", len(failing))
 	if s.etcdFailure, err = stagger(ctx, failing, etcdFailureEvery, f.failEtcd); err != nil {
 		return err
 	}

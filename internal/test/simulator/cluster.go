@@ -88,6 +88,14 @@ func (f *Fleet) closeClusters() {
 // systems are the running boots of a cluster's machines.
 func (f *Fleet) systems(clusterID string) []*system {
 	out := []*system{}
+	if f.opts.FakeClusters { // Searching all machines would be quadratic in the number of clusters.
+		for _, a := range f.discovery.list(clusterID) {
+			if a.owner.ctx.Err() == nil {
+				out = append(out, a.owner)
+			}
+		}
+		return out
+	}
 	for _, m := range f.Machines() {
 		if s := m.system(); s != nil && clusterID != "" && s.clusterID() == clusterID {
 			out = append(out, s)
@@ -102,11 +110,7 @@ func (f *Fleet) etcdChanged(s *system) {
 	if id == "" || f.opts.Light && !s.isControlPlane() {
 		return
 	}
-	related := f.systems
-	if f.opts.FakeClusters { // Searching all machines would be quadratic in the number of clusters.
-		related = f.controlPlanes
-	}
-	systems := related(id)
+	systems := f.systems(id)
 	members, servers := f.serving(systems)
 	c := f.cluster(id)
 	c.updateTrust(systems)

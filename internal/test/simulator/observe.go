@@ -46,6 +46,8 @@ func (s *system) pollEvery() time.Duration {
 		return nodePoll
 	case len(s.unmet) > 0:
 		return lightNodePoll
+	case o.FakeClusters:
+		return 0
 	}
 	return lightRestPoll
 }

@@ -76,6 +76,10 @@ func (p *staticPods) lookAfter(ctx context.Context, kubelet string) {
 		select {
 		case <-ask.C:
 		case <-tell.C:
+			if p.s.m.fleet.opts.FakeClusters && len(p.running()) == len(components(p.s.activeConfig())) {
+				ask.Stop() // These pods never change again, and hundreds of control planes would use all cores.
+				tell.Stop()
+			}
 			if p.probe() {
 				p.s.updateKubelet()
 			}
