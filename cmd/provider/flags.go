@@ -52,12 +52,12 @@ const (
 	helpRing = "Name of the kubernetes-controller-sharding ControllerRing that distributes TalosClusters across all replicas with " +
 		"this flag. Replaces --watch-label-selector and --leader-election."
 	helpSync = "Interval at which the cache resyncs all objects, even if they have not changed."
-	helpPoll = "Interval at which clusters, inventories and machines are polled. Idle workers that are watched through " +
-		"the Talos API are polled 30 times less often."
+	helpPoll = "Interval at which clusters, inventories and machines are polled. Idle clusters are only probed at this " +
+		"interval. They and their watched machines are polled 30 times less often."
 	helpWait            = "Interval at which a waiting removal or reboot is checked again."
 	helpPollStateMetric = "Interval at which the managed resource state metrics are updated."
 	helpReconcileRate   = "Maximum reconciles per second, and maximum concurrent reconciles per controller. By default, the rate " +
-		"scales with the number of objects, and each controller runs up to 100 reconciles."
+		"scales with the number of objects, and each controller runs up to 500 reconciles."
 	helpWebhookCertDir = "Directory that contains tls.crt and tls.key for the webhook server. Defaults to $WEBHOOK_TLS_CERT_DIR or " +
 		"$TLS_SERVER_CERTS_DIR. If none is set, the webhooks are disabled."
 	helpWebhookHost = "Address that the webhook server listens on. Defaults to all addresses."

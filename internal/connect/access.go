@@ -49,8 +49,8 @@ func (a *Access) Machine(address string) *talos.Client {
 }
 
 // Watch reports the state of the machine at an address and each change, until the context or the connection ends.
-func (a *Access) Watch(ctx context.Context, address string, kinds talos.Kinds, notify func(talos.StateDigest), ended func(error)) {
-	a.Machine(address).Watch(ctx, kinds, notify, ended)
+func (a *Access) Watch(ctx context.Context, address string, notify func(talos.StateDigest), ended func(error)) {
+	a.Machine(address).Watch(ctx, notify, ended)
 }
 
 // Maintenance returns a Talos API client for a machine in maintenance mode. A non-empty fingerprint pins the machine's certificate.

@@ -27,6 +27,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/controller/idle"
 	"github.com/maesh/provider-ichor/internal/controller/providerconfig"
 	"github.com/maesh/provider-ichor/internal/controller/taloscluster"
 	"github.com/maesh/provider-ichor/internal/controller/talosinventory"
@@ -152,7 +153,7 @@ func networkDependencies(mgr ctrl.Manager, o Options) wiring.Dependencies {
 func NewDependencies(mgr ctrl.Manager, o Options, c *connect.Connector, s *survey.Surveyor, open wiring.Opener) wiring.Dependencies {
 	s.Cache().UseReader(survey.Index(mgr.GetClient(), mgr.GetFieldIndexer()))
 	locks := disruption.NewLocker(newLocks(mgr.GetClient(), mgr.GetAPIReader(), o.Clock), mgr.GetAPIReader())
-	return wiring.Dependencies{Survey: s, Locks: locks, Open: open, Snapshots: c.Snapshots}
+	return wiring.Dependencies{Survey: s, Locks: locks, Open: open, Snapshots: c.Snapshots, Idle: idle.New(o.Clock, o.PollInterval)}
 }
 
 // newLocks returns the cluster locks. Each Lease is labeled for the watch, and a deleted object cannot hold a lock indefinitely.

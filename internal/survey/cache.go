@@ -27,7 +27,7 @@ const (
 	// refreshBudget limits the duration of one cache refresh, which all waiting callers share.
 	refreshBudget = 50 * time.Second
 
-	// evictAfter is how long the entry of a cluster is kept after its last refresh.
+	// evictAfter is how long the entry of a cluster is kept after its last refresh or probe.
 	evictAfter = 10 * time.Minute
 )
 
@@ -151,7 +151,7 @@ func (c *Cache) WithTarget(ctx context.Context, cluster types.NamespacedName, ta
 	default:
 		f.Machines = slices.Clone(f.Machines)
 	}
-	f.Machines[i].Live = queryMachine(ctx, v.access, f.Machines[i]).live
+	f.Machines[i].Live = queryMachine(ctx, v.access, f.Machines[i], facts.Cache).live
 	return f, nil
 }
 

@@ -148,7 +148,7 @@ func queryCluster(
 ) *clusterResponses {
 	a := &clusterResponses{at: now, queried: machines}
 	var g errgroup.Group
-	g.Go(func() error { a.observed = queryMachines(ctx, access, machines); return nil })
+	g.Go(func() error { a.observed = queryMachines(ctx, access, machines, facts.Cache); return nil })
 	g.Go(func() error { a.nodes = readNodes(ctx, access, cluster, nodes); return nil })
 	_ = g.Wait() // Neither goroutine returns an error; failed reads become unknown facts.
 	a.idle = a.isClusterIdle()
@@ -246,8 +246,7 @@ func (o *entryStore) evictUnused(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for cluster, slot := range o.slots {
-		if v := slot.latest(); v.responses != nil && now.Sub(v.responses.at) > evictAfter ||
-			!v.builtAt.IsZero() && now.Sub(v.builtAt) > evictAfter {
+		if slot.isUnused(now) {
 			delete(o.slots, cluster)
 		}
 	}
@@ -266,6 +265,8 @@ type entrySlot struct {
 	previous cacheEntry
 	// decisions counts how often the entry was marked as outdated.
 	decisions int
+	// probedAt is when a probe last used the entry.
+	probedAt time.Time
 }
 
 func newEntrySlot(v cacheEntry) *entrySlot {
@@ -286,6 +287,25 @@ func (k *entrySlot) latest() cacheEntry {
 		return k.previous
 	}
 	return k.v
+}
+
+// useAccess returns the clients of the entry, or nil, and keeps the entry from being evicted.
+func (k *entrySlot) useAccess(now time.Time) Access {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.probedAt = now
+	return k.v.access
+}
+
+func (k *entrySlot) isUnused(now time.Time) bool {
+	k.mu.Lock()
+	probed := now.Sub(k.probedAt) <= evictAfter
+	k.mu.Unlock()
+	if probed {
+		return false
+	}
+	v := k.latest()
+	return v.responses != nil && now.Sub(v.responses.at) > evictAfter || !v.builtAt.IsZero() && now.Sub(v.builtAt) > evictAfter
 }
 
 // isLarge reports whether the cluster has at least largeCluster machines.

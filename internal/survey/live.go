@@ -2,7 +2,9 @@ package survey
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -30,13 +32,13 @@ type machineResponse struct {
 }
 
 // queryMachines queries machines with limited concurrency. The responses are in the same order as the machines.
-func queryMachines(ctx context.Context, a Access, machines []facts.Machine) []machineResponse {
+func queryMachines(ctx context.Context, a Access, machines []facts.Machine, source facts.Source) []machineResponse {
 	seen := make([]machineResponse, len(machines))
 	var g errgroup.Group
 	g.SetLimit(maxConcurrentQueries)
 	for i, m := range machines {
 		g.Go(func() error {
-			seen[i] = queryMachine(ctx, a, m)
+			seen[i] = queryMachine(ctx, a, m, source)
 			return nil
 		})
 	}
@@ -44,7 +46,7 @@ func queryMachines(ctx context.Context, a Access, machines []facts.Machine) []ma
 	return seen
 }
 
-func queryMachine(ctx context.Context, a Access, m facts.Machine) machineResponse {
+func queryMachine(ctx context.Context, a Access, m facts.Machine, source facts.Source) machineResponse {
 	if m.Removed {
 		return machineResponse{live: facts.Unknown[facts.Live]("its removal is complete, so it is no longer queried")}
 	}
@@ -61,7 +63,7 @@ func queryMachine(ctx context.Context, a Access, m facts.Machine) machineRespons
 	if id.mode == facts.Maintenance {
 		return machineResponse{live: facts.Of(observeMaintenance(ctx, id))}
 	}
-	return observeConfigured(ctx, id, m.Role)
+	return observeConfigured(ctx, id, m.Role, source)
 }
 
 // observeMaintenance reads the Talos version of a machine in maintenance mode, which serves few other calls.
@@ -78,7 +80,7 @@ func observeMaintenance(ctx context.Context, id located) facts.Live {
 
 // observeConfigured runs the remaining queries to a configured machine concurrently. Each query has its own deadline, so a query that
 // hangs, as etcd queries do without quorum, does not use up the time of the others.
-func observeConfigured(ctx context.Context, id located, role facts.Role) machineResponse {
+func observeConfigured(ctx context.Context, id located, role facts.Role, source facts.Source) machineResponse {
 	s := machineResponse{
 		status:  facts.Unknown[talos.EtcdStatus](whyNoEtcd),
 		members: facts.Unknown[[]talos.Member](whyNoEtcd),
@@ -95,7 +97,7 @@ func observeConfigured(ctx context.Context, id located, role facts.Role) machine
 	queryAsync(&g, &live.TalosVersion, func() (string, error) { return id.talosAPI.Version(ctx) })
 	queryAsync(&g, &live.Nodename, func() (string, error) { return id.talosAPI.Nodename(ctx) })
 	if role == facts.ControlPlane {
-		g.Go(func() error { observeEtcd(ctx, id.talosAPI, &s, &live); return nil })
+		g.Go(func() error { observeEtcd(ctx, id.talosAPI, &s, &live, source); return nil })
 	}
 	_ = g.Wait() // No goroutine returns an error; failed queries become unknown facts.
 
@@ -115,7 +117,7 @@ func observeConfigured(ctx context.Context, id located, role facts.Role) machine
 
 // observeEtcd reads the state and the last event of a control plane node's etcd service, and whether it has data. If etcd is running, it
 // also reads the member status, the member list and the alarms.
-func observeEtcd(ctx context.Context, talosAPI Machine, s *machineResponse, live *facts.Live) {
+func observeEtcd(ctx context.Context, talosAPI Machine, s *machineResponse, live *facts.Live, source facts.Source) {
 	service, err := talosAPI.EtcdService(ctx)
 	live.EtcdService, live.EtcdLastEvent = known(service.State, err), service.Says
 	if err == nil && service.State == statePreparing {
@@ -128,11 +130,34 @@ func observeEtcd(ctx context.Context, talosAPI Machine, s *machineResponse, live
 		s.alarms = facts.Unknown[[]talos.Alarm](why)
 		return
 	}
+	brief := service.Unhealthy && source != facts.Survey
 	var g errgroup.Group
-	queryAsync(&g, &s.status, func() (talos.EtcdStatus, error) { return talosAPI.EtcdStatus(ctx) })
-	queryAsync(&g, &s.members, func() ([]talos.Member, error) { return talosAPI.EtcdMembers(ctx) })
-	queryAsync(&g, &s.alarms, func() ([]talos.Alarm, error) { return talosAPI.EtcdAlarms(ctx) })
+	queryAsync(&g, &s.status, func() (talos.EtcdStatus, error) { return askEtcd(ctx, brief, talosAPI.EtcdStatus) })
+	queryAsync(&g, &s.members, func() ([]talos.Member, error) { return askEtcd(ctx, brief, talosAPI.EtcdMembers) })
+	queryAsync(&g, &s.alarms, func() ([]talos.Alarm, error) { return askEtcd(ctx, brief, talosAPI.EtcdAlarms) })
 	_ = g.Wait() // No goroutine returns an error.
+}
+
+// unhealthyEtcdWait is how long a query for the status waits for a member that fails its health check. Decisions use the full timeout.
+const unhealthyEtcdWait = 1500 * time.Millisecond
+
+var errUnhealthyEtcd = errors.New("its etcd member is unhealthy and does not respond")
+
+// askEtcd runs an etcd query. If brief is true, it cancels the query after unhealthyEtcdWait. A deadline would also close the connection.
+func askEtcd[T any](ctx context.Context, brief bool, query func(context.Context) (T, error)) (T, error) {
+	if !brief {
+		return query(ctx)
+	}
+	wait, stop := context.WithTimeout(ctx, unhealthyEtcdWait)
+	defer stop()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	context.AfterFunc(wait, cancel)
+	result, err := query(ctx)
+	if err != nil && wait.Err() != nil {
+		err = errUnhealthyEtcd
+	}
+	return result, err
 }
 
 // isDown reports whether etcd is not running in the given service state. The service is Preparing while it waits to bootstrap or join,

@@ -44,7 +44,7 @@ func TestBudgetFollowsTimeouts(t *testing.T) {
 				t.Errorf("%s with a request timeout of %s: got a budget of %s, want %s", call, request, m.allowed, want)
 			}
 		}
-		queryMachine(t.Context(), oneMachine{configured: m}, facts.Machine{})
+		queryMachine(t.Context(), oneMachine{configured: m}, facts.Machine{}, facts.Survey)
 		check("askOne")
 		_, _ = (&Surveyor{}).Observe(t.Context(), machineObject("cp-1"), oneMachine{configured: m}) // The recorder fails each call.
 		check("Look")
@@ -76,7 +76,7 @@ func TestIdentifyDuringFirstApply(t *testing.T) {
 // TestNoEtcdCallWithoutService checks that an installing control plane node gets no etcd call. Talos blocks such calls until they time out.
 func TestNoEtcdCallWithoutService(t *testing.T) {
 	m := &fakeMachine{uuid: "uuid", stage: "installing", fail: map[string]error{"EtcdService": failed(talos.NotFound)}}
-	queryMachine(t.Context(), oneMachine{configured: m}, facts.Machine{Role: facts.ControlPlane})
+	queryMachine(t.Context(), oneMachine{configured: m}, facts.Machine{Role: facts.ControlPlane}, facts.Survey)
 	if _, err := (&Surveyor{}).Observe(t.Context(), machineObject("cp-1"), oneMachine{configured: m}); err != nil {
 		t.Fatal(err)
 	}

@@ -52,7 +52,7 @@ func readDisks(ctx context.Context, m Machine) (d Disks, err error) {
 }
 
 // Observe reads the identity and the state of one machine. It makes at most six calls, plus two after each boot, two while the machine
-// is booting, one for a pinned hardware address, and one for volumes. An unreachable machine results in a classified error from package
+// is not ready, one for a pinned hardware address, and one for volumes. An unreachable machine results in a classified error from package
 // talos, and is never reported as nonexistent.
 func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Access) (Observation, error) {
 	ctx, cancel := context.WithTimeout(ctx, budgetOf(a.Machine(m.Spec.ForProvider.Address)))
@@ -87,7 +87,7 @@ func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Acce
 	g.Go(func() (err error) {
 		status, err = id.talosAPI.Status(ctx)
 		if err == nil && m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
-			o.Etcd = observeMember(ctx, id.talosAPI, status.Stage)
+			o.Etcd = observeMember(ctx, id.talosAPI, status)
 		}
 		return err
 	})
@@ -112,15 +112,17 @@ func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Acce
 	return o, nil
 }
 
-// observeMember reads the status of a control plane node's etcd member. It first checks the service of a machine that is installing,
-// booting or stopping, because Talos blocks the call while etcd is down.
-func observeMember(ctx context.Context, talosAPI Machine, stage string) facts.Known[talos.EtcdStatus] {
-	if stage != stageRunning {
-		if why := whyEtcdIsDown(talosAPI.EtcdService(ctx)); why != "" {
-			return facts.Unknown[talos.EtcdStatus](why)
-		}
+// observeMember reads the status of a control plane node's etcd member. It first checks the service of a machine that is not running and
+// ready, because Talos blocks the call while etcd is down.
+func observeMember(ctx context.Context, talosAPI Machine, status talos.Status) facts.Known[talos.EtcdStatus] {
+	if status.Stage == stageRunning && status.Ready {
+		return known(talosAPI.EtcdStatus(ctx))
 	}
-	return known(talosAPI.EtcdStatus(ctx))
+	service, err := talosAPI.EtcdService(ctx)
+	if why := whyEtcdIsDown(service, err); why != "" {
+		return facts.Unknown[talos.EtcdStatus](why)
+	}
+	return known(askEtcd(ctx, service.Unhealthy, talosAPI.EtcdStatus))
 }
 
 // pinnedFingerprint returns the fingerprint that a machine in maintenance mode must present. The value in the spec applies only until the

@@ -301,8 +301,7 @@ func TestWatchOfASimulatedMachine(t *testing.T) {
 				t.Fatal(err)
 			}
 			sim, told, ended := l.fleet.Machine("worker"), make(chan talos.StateDigest, 100), make(chan error, 1)
-			go a.Watch(t.Context(), sim.Address().String(), talos.ControlPlaneKinds(),
-				func(g talos.StateDigest) { told <- g }, func(err error) { ended <- err })
+			go a.Watch(t.Context(), sim.Address().String(), func(g talos.StateDigest) { told <- g }, func(err error) { ended <- err })
 			declares := machineObject("worker", worker, func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Address = sim.Address().String() })
 			timeout := time.After(simulatorTimeout)
 			for same := false; !same; {

@@ -162,7 +162,7 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	var seen []machineResponse
 	var nodes nodeReader
 	var g errgroup.Group
-	g.Go(func() error { seen = queryMachines(ctx, access, asked); return nil })
+	g.Go(func() error { seen = queryMachines(ctx, access, asked, facts.Survey); return nil })
 	g.Go(func() error {
 		nodes = readNodes(ctx, access, o.cluster, nodeSource{lists: &s.nodeLists})
 		return nil
@@ -174,7 +174,7 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	}
 
 	doubtful := o.possibleNameConflicts(nodes, asked, target)
-	etcd := o.recordResponses(slices.Concat(asked, doubtful), append(seen, queryMachines(ctx, access, doubtful)...))
+	etcd := o.recordResponses(slices.Concat(asked, doubtful), append(seen, queryMachines(ctx, access, doubtful, facts.Survey)...))
 	o.readTargetVolumes(ctx, access, target)
 	o.readTargetVirtualIP(ctx, access, target)
 	o.matchNodes(ctx, nodes, target)

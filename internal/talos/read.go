@@ -348,6 +348,8 @@ type Service struct {
 	State string
 	// Says is the message of the latest service event, or empty if there is none.
 	Says string
+	// Unhealthy is true if the last health check of the service has failed.
+	Unhealthy bool
 }
 
 // etcdService is the ID of the etcd service in Talos.
@@ -364,7 +366,8 @@ func (c *Client) EtcdService(ctx context.Context) (Service, error) {
 		}
 		for _, s := range m.GetServices() {
 			if s.GetId() == etcdService {
-				out.State = s.GetState()
+				health := s.GetHealth()
+				out.State, out.Unhealthy = s.GetState(), health != nil && !health.GetUnknown() && !health.GetHealthy()
 				if events := s.GetEvents().GetEvents(); len(events) > 0 {
 					out.Says = normalizeMessage(redactSecrets(events[len(events)-1].GetMsg()))
 				}

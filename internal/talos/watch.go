@@ -11,9 +11,7 @@ import (
 	cosiv1alpha1 "github.com/cosi-project/runtime/api/v1alpha1"
 	"github.com/cosi-project/runtime/pkg/resource/protobuf"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
-	"github.com/siderolabs/talos/pkg/machinery/resources/etcd"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
-	"github.com/siderolabs/talos/pkg/machinery/resources/v1alpha1"
 )
 
 // A StateDigest is a hash of the configuration and the status of a machine. While it is unchanged, the machine does not need to be
@@ -29,8 +27,6 @@ func StateDigestOf(c Config, s Status) StateDigest {
 // secrets.
 type view struct {
 	active, persistent, status uint64
-	// etcd counts the changes to the etcd service and the etcd member since the watch started.
-	etcd uint64
 }
 
 var seed = maphash.MakeSeed()
@@ -43,21 +39,14 @@ func digestOf(s Status) uint64 {
 
 func (v *view) stateDigest() StateDigest { return StateDigest(maphash.Comparable(seed, *v)) }
 
-// applyEvent updates the view from one resource event. It counts etcd changes only after all streams have sent their initial state; the
-// next poll detects earlier changes.
-func (v *view) applyEvent(e *cosiv1alpha1.Event, changed bool) error {
+// applyEvent updates the view from one resource event.
+func (v *view) applyEvent(e *cosiv1alpha1.Event) error {
 	r, err := protobuf.Unmarshal(e.GetResource())
 	if err != nil {
 		return err
 	}
 	md := r.Metadata()
-	switch md.Type() {
-	case v1alpha1.ServiceType, etcd.MemberType:
-		if changed && (md.ID() == etcdService || md.Type() == etcd.MemberType) {
-			v.etcd++
-		}
-		return nil
-	case runtime.MachineStatusType:
+	if md.Type() == runtime.MachineStatusType {
 		r, err := protobuf.UnmarshalResource(r)
 		if err != nil {
 			return err
@@ -91,7 +80,7 @@ var (
 // Watch calls onChange with the initial state of the machine and after every change, until the context is canceled or the connection
 // breaks. A reboot always breaks the connection. Watch returns once the streams are set up, and calls ended exactly once. It shares its
 // connection with all other calls to the machine.
-func (c *Client) Watch(ctx context.Context, watched Kinds, onChange func(StateDigest), ended func(error)) {
+func (c *Client) Watch(ctx context.Context, onChange func(StateDigest), ended func(error)) {
 	const op = "watch the machine"
 	if c.addressErr != nil {
 		ended(c.newError(op, Rejected, c.addressErr))
@@ -124,24 +113,14 @@ func (c *Client) Watch(ctx context.Context, watched Kinds, onChange func(StateDi
 		f.end(err)
 		return
 	}
-	f.start(ctx, cosiv1alpha1.NewStateClient(used.grpc), watched)
+	f.start(ctx, cosiv1alpha1.NewStateClient(used.grpc))
 }
 
-// Kinds lists the resource types to watch. Each type uses one stream.
-type Kinds []kind
-
-type kind struct{ namespace, name string }
-
-// WorkerKinds returns the types that cover all observed state that can change without a reboot. MachineStatus also reports failing
-// services.
-func WorkerKinds() Kinds {
-	return Kinds{{config.NamespaceName, config.MachineConfigType}, {runtime.NamespaceName, runtime.MachineStatusType}}
-}
-
-// ControlPlaneKinds returns WorkerKinds plus the etcd service and the local etcd member. Talos has no resource for the leader, alarms or
+// watched lists the resource types that cover all observed state that can change without a reboot. Each uses one stream. MachineStatus
+// also reports whether each required service is running and healthy, including etcd. Talos has no resource for the etcd leader, alarms or
 // other members.
-func ControlPlaneKinds() Kinds {
-	return append(WorkerKinds(), kind{v1alpha1.NamespaceName, v1alpha1.ServiceType}, kind{etcd.NamespaceName, etcd.MemberType})
+var watched = []struct{ namespace, name string }{
+	{config.NamespaceName, config.MachineConfigType}, {runtime.NamespaceName, runtime.MachineStatusType},
 }
 
 // A machineWatch watches one machine, with one stream per resource type. When any stream ends, all others are canceled.
@@ -159,7 +138,7 @@ type machineWatch struct {
 
 func (f *machineWatch) end(err error) { f.once.Do(func() { f.ended(err) }) }
 
-func (f *machineWatch) start(ctx context.Context, machine cosiv1alpha1.StateClient, watched Kinds) {
+func (f *machineWatch) start(ctx context.Context, machine cosiv1alpha1.StateClient) {
 	for _, w := range watched {
 		events, err := machine.Watch(ctx, &cosiv1alpha1.WatchRequest{
 			Namespace: w.namespace, Type: w.name, Options: &cosiv1alpha1.WatchOptions{BootstrapContents: true}, ApiVersion: 1,
@@ -192,7 +171,7 @@ func (f *machineWatch) applyEvents(events []*cosiv1alpha1.Event) error {
 	for _, e := range events {
 		switch e.GetEventType() {
 		case cosiv1alpha1.EventType_CREATED, cosiv1alpha1.EventType_UPDATED, cosiv1alpha1.EventType_DESTROYED:
-			if err := f.applyEvent(e, f.pending == 0); err != nil {
+			if err := f.applyEvent(e); err != nil {
 				return err
 			}
 		case cosiv1alpha1.EventType_BOOTSTRAPPED:

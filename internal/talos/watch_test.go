@@ -8,9 +8,7 @@ import (
 
 	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
-	"github.com/siderolabs/talos/pkg/machinery/resources/etcd"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
-	"github.com/siderolabs/talos/pkg/machinery/resources/v1alpha1"
 )
 
 // A watching is a watch that a test listens to.
@@ -31,7 +29,7 @@ func watchOf(t *testing.T, c *Client) watching {
 		case <-ctx.Done():
 		}
 	}
-	c.Watch(ctx, ControlPlaneKinds(), tell, func(err error) { w.ended <- err; close(w.ended) }) // A second end would panic.
+	c.Watch(ctx, tell, func(err error) { w.ended <- err; close(w.ended) }) // A second end would panic.
 	return w
 }
 
@@ -106,26 +104,6 @@ func TestWatch(t *testing.T) {
 	}
 	if n := m.accepted(); n != 1 {
 		t.Errorf("there are %d connections, want the one that calls go over", n)
-	}
-}
-
-// TestWatchOfEtcd: each change of its service or its member is told. What was there before is no change.
-func TestWatchOfEtcd(t *testing.T) {
-	m, c := running(t)
-	service := v1alpha1.NewService(etcdService)
-	m.create(t, service)
-	w := watchOf(t, c)
-	first := w.next(t)
-	if got := read(t, c); got != first {
-		t.Errorf("a pass sees %x, and the watch tells %x", got, first)
-	}
-
-	service.TypedSpec().Healthy = true
-	m.change(t, service)
-	second := w.next(t)
-	m.create(t, etcd.NewMember(etcd.NamespaceName, etcd.LocalMemberID))
-	if third := w.next(t); first == second || second == third {
-		t.Errorf("the watch told %x, %x and %x", first, second, third)
 	}
 }
 

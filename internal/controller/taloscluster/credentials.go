@@ -15,6 +15,7 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
@@ -262,6 +263,9 @@ func (e *external) getPublishedCredentials(
 	err := e.uncached.Get(ctx, types.NamespacedName{Namespace: c.GetNamespace(), Name: ref.Name}, s)
 	if client.IgnoreNotFound(err) != nil {
 		return nil, fmt.Errorf("cannot read the connection Secret %q: %w", ref.Name, err)
+	}
+	if metav1.IsControlledBy(s, c) && s.GetLabels()[v1alpha1.LabelCluster] == "" {
+		e.unwatched = s
 	}
 	p := inspectCredentials(s, w)
 	return &p, nil

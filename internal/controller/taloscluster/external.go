@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
@@ -50,6 +51,8 @@ type external struct {
 
 	// managementCA has the PEM certificates that verify the API server of the management cluster.
 	managementCA []byte
+	// probeOf returns the probe that replaces the polls of an idle cluster. It may be nil.
+	probeOf func(types.NamespacedName, facts.Cluster) func(context.Context) bool
 
 	// access holds the clients of the cluster. It is nil while the cluster has no PKI or is being deleted.
 	access wiring.Clients
@@ -58,6 +61,10 @@ type external struct {
 	todo      task
 	pki       *pki
 	remaining []facts.Machine
+
+	// unwatched is the connection Secret if it lacks the cluster label. nextSnapshot is when a snapshot is due, or zero.
+	unwatched    *corev1.Secret
+	nextSnapshot time.Time
 }
 
 var _ managed.TypedExternalClient[*v1alpha1.TalosCluster] = &external{}
@@ -114,6 +121,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	if e.todo, err = e.nextTask(ctx, c, f, p, d, lock); err != nil {
 		return managed.ExternalObservation{}, err
 	}
+	e.markIfIdle(ctx, c, f, lock)
 	return managed.ExternalObservation{ResourceExists: true, ResourceUpToDate: e.todo == nil}, nil
 }
 
@@ -175,7 +183,10 @@ func (e *external) backgroundTask(ctx context.Context, c *v1alpha1.TalosCluster,
 	if limited != nil {
 		return limited, nil
 	}
-	return e.pkiErrorTask(ctx, c, p)
+	if t, err := e.pkiErrorTask(ctx, c, p); t != nil || err != nil {
+		return t, err
+	}
+	return e.labelTask(), nil
 }
 
 // externalNameTask sets the external name if the provider crashed after creating the PKI and before recording the name.

@@ -41,7 +41,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		with: external{
 			kube: hinted.GetClient(), uncached: mgr.GetAPIReader(), pkiStore: &pkiStore{kube: mgr.GetClient(), uncached: mgr.GetAPIReader()},
 			survey: d.Survey, cache: d.Survey.Cache(), locks: d.Locks, runner: engine.Runner, clock: o.Clock, record: record, hints: hints,
-			managementCA: o.ManagementCA,
+			managementCA: o.ManagementCA, probeOf: d.Survey.Cache().Probe,
 		},
 	}
 	o.Shard.OnRelease(func(of client.Object) bool {
@@ -54,7 +54,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	if err := shard.CountStates(mgr, o.Options, o.Shard, &v1alpha1.TalosClusterList{}); err != nil {
 		return err
 	}
-	ofMachines := o.Pace.Coalesce(handler.EnqueueRequestsFromMapFunc(clusterOfMachine))
+	ofMachines := ratelimit.Coalesce(handler.EnqueueRequestsFromMapFunc(clusterOfMachine), machineCount(mgr.GetClient()))
 	err = ctrl.NewControllerManagedBy(mgr).
 		Named(controllerName).
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosCluster{}, o.ForControllerRuntime())).
@@ -63,7 +63,8 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		Watches(&coordinationv1.Lease{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel), builder.WithPredicates(holderChanged())).
 		// Watch only metadata, so that private keys are never cached.
 		WatchesMetadata(&corev1.Secret{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel)).
-		Complete(o.Shard.Wrap(mgr.GetClient(), &v1alpha1.TalosCluster{}, requeue.Wrap(r, hints)))
+		WatchesRawSource(d.Idle.Clusters()).
+		Complete(d.Idle.Wrap(o.Shard.Wrap(mgr.GetClient(), &v1alpha1.TalosCluster{}, requeue.Wrap(r, hints))))
 	if err != nil {
 		return fmt.Errorf("cannot set up the TalosCluster controller: %w", err)
 	}
@@ -88,6 +89,17 @@ func clusterOfMachine(_ context.Context, o client.Object) []reconcile.Request {
 		return nil
 	}
 	return []reconcile.Request{{NamespacedName: types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}}}
+}
+
+// machineCount returns a function that reads the number of machines from the status of a cluster.
+func machineCount(cached client.Reader) func(context.Context, reconcile.Request) int {
+	return func(ctx context.Context, r reconcile.Request) int {
+		c := &v1alpha1.TalosCluster{}
+		if cached.Get(ctx, r.NamespacedName, c, client.UnsafeDisableDeepCopy) != nil || c.Status.AtProvider.Rollout == nil {
+			return 0
+		}
+		return c.Status.AtProvider.Rollout.Machines
+	}
 }
 
 // clusterOfLabel maps a Secret or a Lease to the TalosCluster in its cluster label.

@@ -38,7 +38,7 @@ func (e *external) snapshotTask(ctx context.Context, c *v1alpha1.TalosCluster, f
 		return nil, err
 	}
 	metrics.Snapshot(c.GetNamespace(), c.GetName(), since, due)
-	if due.After(e.clock.Now()) {
+	if e.nextSnapshot = due; due.After(e.clock.Now()) {
 		return nil, nil
 	}
 	tried, err := e.lastSnapshotAttempt(ctx, c, since)

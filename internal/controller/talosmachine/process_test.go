@@ -241,7 +241,7 @@ func (d clusterClients) Objects() (dynamic.Interface, error) { return d.b.Access
 
 func (d clusterClients) Bundle() *machineconfig.Bundle { return d.b.bundle }
 
-func (clusterClients) Watch(_ context.Context, _ string, _ talos.Kinds, _ func(talos.StateDigest), ended func(error)) {
+func (clusterClients) Watch(_ context.Context, _ string, _ func(talos.StateDigest), ended func(error)) {
 	ended(errors.New("machines of this test are polled"))
 }
 

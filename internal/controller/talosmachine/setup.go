@@ -35,7 +35,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	if err != nil {
 		return err
 	}
-	watches := watch.New(mgr.GetClient(), mgr.GetFieldIndexer(), o.Clock)
+	watches := watch.New(mgr.GetClient(), mgr.GetFieldIndexer(), o.Clock, d.Idle)
 	cache.UseNodes(watches.Nodes.Of) // Listing thousands of Nodes would transfer tens of megabytes.
 	if err := watches.Start(mgr, o.Clock, o.PollInterval); err != nil {
 		return err
@@ -67,7 +67,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		Named(name).
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosMachine{}, o.ForControllerRuntime())).
 		For(&v1alpha1.TalosMachine{}, builder.WithPredicates(wiring.NeedsReconcile())).
-		Complete(o.Shard.Wrap(mgr.GetClient(), &v1alpha1.TalosMachine{}, requeue.Wrap(r, hints)))
+		Complete(o.Shard.Wrap(mgr.GetClient(), &v1alpha1.TalosMachine{}, drift.LimitMemory(requeue.Wrap(r, hints))))
 }
 
 func reconcilerOptions(mgr ctrl.Manager, o wiring.Options, name string, c *connector, record event.Recorder) []managed.ReconcilerOption {

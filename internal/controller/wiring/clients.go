@@ -17,7 +17,7 @@ type Clients interface {
 	// Look queries the state and the configuration of one machine.
 	Look(ctx context.Context, mg *v1alpha1.TalosMachine) (survey.Observation, error)
 	// Watch reports the state of a machine and each change, until the context or the connection ends.
-	Watch(ctx context.Context, address string, kinds talos.Kinds, notify func(talos.StateDigest), ended func(error))
+	Watch(ctx context.Context, address string, notify func(talos.StateDigest), ended func(error))
 	// Bundle returns the PKI of the cluster, or nil if the provider does not have it.
 	Bundle() *machineconfig.Bundle
 	// GivenCredentials reports whether the clients use credentials from the ProviderConfig.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/controller/idle"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
@@ -47,6 +48,7 @@ type Dependencies struct {
 	Survey *survey.Surveyor
 	Locks  *disruption.Locker
 	Open   Opener
+	Idle   *idle.Poller
 	// Snapshots opens the snapshot store of a cluster.
 	Snapshots func(context.Context, *v1alpha1.TalosCluster) (*snapshotstore.Repository, error)
 }

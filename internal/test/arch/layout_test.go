@@ -117,7 +117,8 @@ var layout = map[string]layer{
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/connect", "internal/decide/facts",
 			"internal/decide/identity", "internal/decide/installer", "internal/decide/machinepolicy", "internal/decide/rotation",
 			"internal/decide/upgrade", "internal/decide/volume", "internal/eviction", "internal/identify", "internal/imagefactory",
-			"internal/kube/consistent", "internal/spec", "internal/talos", "internal/talos/address", "internal/talos/machineconfig",
+			"internal/kube/consistent", "internal/quota", "internal/spec", "internal/talos", "internal/talos/address",
+			"internal/talos/machineconfig",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -145,8 +146,11 @@ var layout = map[string]layer{
 	},
 	"internal/talos": {imports: []string{"internal/talos/address", "internal/redact"}, never: noKubernetes},
 	"internal/talos/machineconfig": {
-		imports: []string{"internal/decide/installer", "internal/compat", "internal/decide/facts", "internal/redact", "internal/talos/address"},
-		never:   both(noKubernetes, noGRPC),
+		imports: []string{
+			"internal/compat", "internal/decide/facts", "internal/decide/installer", "internal/quota", "internal/redact",
+			"internal/talos/address",
+		},
+		never: both(noKubernetes, noGRPC),
 	},
 	"internal/redact":   {never: both(noKubernetes, noTalosAPI)},
 	"internal/eviction": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
@@ -174,6 +178,7 @@ var layout = map[string]layer{
 	"internal/kube/consistent": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/metrics":         {never: both(noTalosAPI, noReconcile)},
 	"internal/version":         {},
+	"internal/quota":           {},
 	"internal/validation": {
 		imports: []string{
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/crd", "internal/decide/installer",
@@ -195,9 +200,10 @@ var layout = map[string]layer{
 
 	"internal/controller": {
 		imports: []string{
-			"apis/v1alpha1", "internal/connect", "internal/controller/providerconfig", "internal/controller/taloscluster",
-			"internal/controller/talosinventory", "internal/controller/talosmachine", "internal/controller/talosoperation",
-			"internal/controller/wiring", "internal/disruption", "internal/kube/clusterlock", "internal/survey",
+			"apis/v1alpha1", "internal/connect", "internal/controller/idle", "internal/controller/providerconfig",
+			"internal/controller/taloscluster", "internal/controller/talosinventory", "internal/controller/talosmachine",
+			"internal/controller/talosoperation", "internal/controller/wiring", "internal/disruption", "internal/kube/clusterlock",
+			"internal/survey",
 		},
 		never: noTalosAPI,
 	},
@@ -232,9 +238,10 @@ var layout = map[string]layer{
 	},
 	"internal/controller/taloscluster": {
 		imports: []string{
-			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/wiring", "internal/decide/bootstrap",
-			"internal/decide/deleteguard", "internal/decide/etcd", "internal/decide/facts", "internal/decide/install", "internal/decide/rollout",
-			"internal/decide/step", "internal/decide/upgrade", "internal/disruption", "internal/kube/clusterlock", "internal/kube/conditions",
+			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/idle",
+			"internal/controller/wiring", "internal/decide/bootstrap", "internal/decide/deleteguard", "internal/decide/etcd",
+			"internal/decide/facts", "internal/decide/install", "internal/decide/rollout", "internal/decide/step",
+			"internal/decide/upgrade", "internal/disruption", "internal/kube/clusterlock", "internal/kube/conditions",
 			"internal/kube/optimistic", "internal/kube/ratelimit", "internal/kube/requeue", "internal/kube/shard", "internal/metrics",
 			"internal/spec", "internal/survey", "internal/talos/machineconfig",
 		},
@@ -263,17 +270,20 @@ var layout = map[string]layer{
 	},
 	"internal/controller/talosmachine/watch": {
 		imports: []string{
-			"apis/reasons", "apis/v1alpha1", "internal/kube/ratelimit", "internal/metrics", "internal/spec", "internal/survey", "internal/talos",
+			"apis/reasons", "apis/v1alpha1", "internal/controller/idle", "internal/kube/ratelimit", "internal/metrics", "internal/spec",
+			"internal/survey", "internal/talos",
 		},
 		never: noTalosAPI,
 	},
 	"internal/controller/wiring": {
 		imports: []string{
-			"apis/v1alpha1", "internal/act", "internal/connect", "internal/disruption", "internal/kube/ratelimit", "internal/kube/requeue",
-			"internal/kube/shard", "internal/snapshotstore", "internal/survey", "internal/talos", "internal/talos/machineconfig",
+			"apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/idle", "internal/disruption",
+			"internal/kube/ratelimit", "internal/kube/requeue", "internal/kube/shard", "internal/snapshotstore", "internal/survey",
+			"internal/talos", "internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
+	"internal/controller/idle": {never: noTalosAPI},
 	"internal/kube/conditions": {never: noTalosAPI},
 	"internal/kube/optimistic": {never: noTalosAPI},
 	"internal/survey/drift": {
@@ -410,9 +420,9 @@ var layout = map[string]layer{
 	},
 	// Its yardstick is a provider of its own: what ours costs is compared to one that is as plain as can be.
 	"internal/test/bench": {imports: []string{
-			"apis/v1alpha1", "internal/spec", "internal/talos/machineconfig", "internal/test/lab", "internal/test/lab/kubernetes",
-			"internal/test/lab/probe", "internal/test/lab/s3",
-		}},
+		"apis/v1alpha1", "internal/spec", "internal/talos/machineconfig", "internal/test/lab", "internal/test/lab/kubernetes",
+		"internal/test/lab/probe", "internal/test/lab/s3",
+	}},
 
 	// The composition function writes documents. What may go is decided by the provider that reads them.
 	"apis/topology/v1alpha1": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},

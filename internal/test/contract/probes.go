@@ -165,7 +165,7 @@ func probeWatch(ctx context.Context, m *machine) (any, error) {
 		default:
 		}
 	}
-	m.client().Watch(ctx, talos.ControlPlaneKinds(), func(talos.StateDigest) { report(nil) }, report)
+	m.client().Watch(ctx, func(talos.StateDigest) { report(nil) }, report)
 	return "delivers the initial state", <-results
 }
 

@@ -43,6 +43,18 @@ func (f finder) enqueueCluster(ctx context.Context, cluster client.Object, q que
 	}
 }
 
+// pollControlPlanes enqueues the control planes of a cluster with the priority of a poll.
+func (f finder) pollControlPlanes(ctx context.Context, cluster types.NamespacedName, q queue) {
+	planes := requests(f.find(ctx, cluster, controlPlane))
+	if pq, ok := q.(priorityqueue.PriorityQueue[reconcile.Request]); ok {
+		pq.AddWithOpts(priorityqueue.AddOpts{Priority: ptr.To(handler.LowPriority)}, planes...)
+		return
+	}
+	for _, r := range planes {
+		q.Add(r)
+	}
+}
+
 // clusterHandler enqueues the machines of a TalosCluster that has changed.
 func (f finder) clusterHandler() handler.EventHandler {
 	return handler.Funcs{

@@ -6,10 +6,12 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-	coreinformers "k8s.io/client-go/informers/core/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 	"sigs.k8s.io/controller-runtime/pkg/event"
@@ -31,9 +33,10 @@ type Nodes struct {
 }
 
 type nodeWatch struct {
-	api   kubernetes.Interface
-	nodes cache.SharedIndexInformer
-	stop  context.CancelFunc
+	api      kubernetes.Interface
+	nodes    cache.Indexer
+	informer cache.Controller
+	stop     context.CancelFunc
 }
 
 func newNodeWatches(machines finder) *Nodes {
@@ -65,21 +68,30 @@ func (w *Nodes) Ensure(cluster types.NamespacedName, api kubernetes.Interface) {
 	}
 	w.forget(cluster)
 	ctx, stop := context.WithCancel(w.base)
-	nodes := coreinformers.NewNodeInformer(api, 0, survey.NodeIndexers())
-	_ = nodes.SetTransform(trimNode) // It fails only after the informer has started.
-	w.watches[cluster] = nodeWatch{api: api, nodes: nodes, stop: stop}
-	go w.run(ctx, cluster, nodes)
+	nodes := api.CoreV1().Nodes()
+	// A shared informer would need three more goroutines and a buffer for each cluster.
+	store, informer := cache.NewInformerWithOptions(cache.InformerOptions{
+		ListerWatcher: cache.ToListWatcherWithWatchListSemantics(&cache.ListWatch{
+			ListWithContextFunc:  func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return nodes.List(ctx, o) },
+			WatchFuncWithContext: nodes.Watch,
+		}, api),
+		ObjectType: &corev1.Node{}, Indexers: survey.NodeIndexers(), Transform: trimNode, Handler: w.handler(ctx, cluster),
+	})
+	index, _ := store.(cache.Indexer) // It has indexers.
+	w.watches[cluster] = nodeWatch{api: api, nodes: index, informer: informer, stop: stop}
+	// The survey reports an unreachable API, so do not fill the log with watch errors.
+	go informer.RunWithContext(logr.NewContext(ctx, logr.Discard()))
 }
 
 // Of returns the cached Nodes of a cluster, or nil if its watch has not synced yet.
 func (w *Nodes) Of(cluster types.NamespacedName) cache.Indexer {
 	w.mu.Lock()
-	defer w.mu.Unlock()
 	is := w.watches[cluster]
-	if is.nodes == nil || !is.nodes.HasSynced() {
+	w.mu.Unlock() // HasSynced waits for a running handler, which must not delay other clusters.
+	if is.nodes == nil || !is.informer.HasSynced() {
 		return nil
 	}
-	return is.nodes.GetIndexer()
+	return is.nodes
 }
 
 // Forget stops the watch of a cluster.
@@ -96,10 +108,8 @@ func (w *Nodes) forget(cluster types.NamespacedName) {
 	}
 }
 
-func (w *Nodes) run(ctx context.Context, cluster types.NamespacedName, nodes cache.SharedIndexInformer) {
-	// The survey reports an unreachable API, so do not fill the log with watch errors.
-	_ = nodes.SetWatchErrorHandlerWithContext(func(context.Context, *cache.Reflector, error) {})
-	_, err := nodes.AddEventHandler(cache.ResourceEventHandlerDetailedFuncs{
+func (w *Nodes) handler(ctx context.Context, cluster types.NamespacedName) cache.ResourceEventHandler {
+	return cache.ResourceEventHandlerDetailedFuncs{
 		AddFunc: func(o any, first bool) {
 			// Skip healthy Nodes in the initial list, because each machine is reconciled at startup anyway. For other Nodes, that reconcile may
 			// have used older data than this list.
@@ -113,11 +123,7 @@ func (w *Nodes) run(ctx context.Context, cluster types.NamespacedName, nodes cac
 			}
 		},
 		DeleteFunc: func(o any) { w.enqueue(ctx, cluster, o) },
-	})
-	if err != nil {
-		return
 	}
-	nodes.RunWithContext(ctx)
 }
 
 // enqueue triggers a reconcile of the machine that a Node belongs to.

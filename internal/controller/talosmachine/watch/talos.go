@@ -19,6 +19,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/controller/idle"
 	"github.com/maesh/provider-ichor/internal/metrics"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -37,6 +38,8 @@ type Machines struct {
 	events  chan event.GenericEvent
 	clock   clock.PassiveClock
 	backoff *flowcontrol.Backoff
+	// isProbed reports whether a cluster is idle, so that another source triggers the polls of its control planes.
+	isProbed func(cluster types.NamespacedName) bool
 
 	mu      sync.Mutex
 	base    context.Context //nolint:containedctx // This is the manager's context, which is set later by Start.
@@ -64,7 +67,7 @@ func NewMachines(c clock.Clock) *Machines {
 	tries := flowcontrol.NewBackOffWithJitter(minWatchDuration, maxWatchBackoff, jitter)
 	tries.Clock = c
 	return &Machines{
-		events: make(chan event.GenericEvent), clock: c, backoff: tries,
+		events: make(chan event.GenericEvent), clock: c, backoff: tries, isProbed: func(types.NamespacedName) bool { return false },
 		watches: map[types.UID]*machineWatch{}, counts: map[types.NamespacedName]int{}, polled: map[types.UID]bool{},
 	}
 }
@@ -77,11 +80,6 @@ func (w *Machines) Start(ctx context.Context) error {
 	<-ctx.Done()
 	return nil
 }
-
-// idlePollFactor multiplies the poll interval of a watched, idle worker. A reconcile costs about ten times as much as one call, so with a
-// smaller factor these polls would dominate the steady-state cost. It does not apply to control planes, which are few and whose etcd
-// state mostly cannot be watched.
-const idlePollFactor = 30
 
 const (
 	// maxPollingWorkers is how many waiting workers of a cluster may poll at the normal interval for their rollout position or their Node.
@@ -98,10 +96,16 @@ func (w *Machines) PollInterval(mg resource.Managed, poll time.Duration) time.Du
 		return min(poll, UnreadyPoll)
 	}
 	m, ok := mg.(*v1alpha1.TalosMachine)
-	if ok && m.Spec.ForProvider.Role == v1alpha1.RoleWorker && w.Has(m.GetUID()) {
-		switch c := m.GetCondition(v1alpha1.TypeConfigApplied); {
-		case c.Status == corev1.ConditionTrue && !w.missesNode(m.GetUID()):
-			return untilSlot(m.GetUID(), poll*idlePollFactor, w.clock.Now())
+	if ok && w.Has(m.GetUID()) {
+		c := m.GetCondition(v1alpha1.TypeConfigApplied)
+		isIdle := c.Status == corev1.ConditionTrue && !w.missesNode(m.GetUID())
+		switch {
+		case m.Spec.ForProvider.Role != v1alpha1.RoleWorker:
+			if isIdle && w.isProbed(clusterOf(m)) {
+				return 2 * idle.Factor * poll // The poll of the cluster comes earlier, and triggers that of its control planes.
+			}
+		case isIdle:
+			return idle.UntilSlot(clusterOf(m), slotOffset(m.GetUID(), w.watchCount(clusterOf(m))), idle.Factor*poll, w.clock.Now())
 		case c.Status == corev1.ConditionTrue || c.Reason == reasons.WaitingForTurn:
 			poll *= time.Duration(min(1+w.watchCount(clusterOf(m))/maxPollingWorkers, maxWaitPollFactor))
 		}
@@ -109,15 +113,13 @@ func (w *Machines) PollInterval(mg resource.Managed, poll time.Duration) time.Du
 	return poll + time.Duration((rand.Float64()*2-1)*pollJitter*float64(poll))
 }
 
-// pollSlots is the number of time slots across which idle polls are spread. With 10,000 machines, about 30 use the same slot and share
-// their reads of the management cluster's API.
-const pollSlots = 300
+// machinesPerSlot is the minimum number of machines of one cluster that are polled together. They share their reads.
+const machinesPerSlot = 10
 
-// untilSlot returns the time until the machine's fixed slot in each period. After a restart or a cluster change, all machines are
-// reconciled within two minutes. If each interval started from that reconcile, their polls would stay synchronized indefinitely.
-func untilSlot(machine types.UID, period time.Duration, now time.Time) time.Duration {
-	own := period / pollSlots * time.Duration(crc32.ChecksumIEEE([]byte(machine))%pollSlots)
-	return now.Add(-own).Truncate(period).Add(own + period).Sub(now)
+// slotOffset spreads the idle polls of a cluster's workers. The first slot follows that of the cluster, which refreshes the cached state.
+func slotOffset(machine types.UID, machines int) uint32 {
+	slots := uint32(min(1+machines/machinesPerSlot, idle.Slots)) //nolint:gosec // The count is not negative.
+	return 1 + crc32.ChecksumIEEE([]byte(machine))%slots*idle.Slots/slots
 }
 
 // A Watcher reports the state of the machine at an address and each change, until the context or the connection ends.
@@ -129,10 +131,10 @@ func WatcherOf(mg *v1alpha1.TalosMachine, c Client, s Cache) Watcher {
 	cluster, role := clusterOf(mg), mg.Spec.ForProvider.Role
 	return func(ctx context.Context, address string, notify func(talos.StateDigest), ended func(error)) {
 		if role == v1alpha1.RoleWorker {
-			c.Watch(ctx, address, talos.WorkerKinds(), notify, ended)
+			c.Watch(ctx, address, notify, ended)
 			return
 		}
-		c.Watch(ctx, address, talos.ControlPlaneKinds(),
+		c.Watch(ctx, address,
 			func(g talos.StateDigest) { s.Invalidate(cluster); notify(g) },
 			func(err error) { s.Invalidate(cluster); ended(err) })
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/controller/idle"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -194,8 +195,11 @@ func TestIdlePollsAreSpread(t *testing.T) {
 	now, minutes := time.Date(2026, 1, 1, 12, 34, 56, 0, time.UTC), [10]int{}
 	for i := range 10_000 {
 		id := types.UID(strconv.Itoa(i))
-		first := untilSlot(id, period, now)
-		if second := untilSlot(id, period, now.Add(first+pass)); first <= 0 || first > period || second != period-pass {
+		untilSlot := func(now time.Time) time.Duration {
+			return idle.UntilSlot(types.NamespacedName{Name: "prod"}, slotOffset(id, 10_000), period, now)
+		}
+		first := untilSlot(now)
+		if second := untilSlot(now.Add(first + pass)); first <= 0 || first > period || second != period-pass {
 			t.Fatalf("machine %s is polled after %s, and %s after that pass", id, first, second)
 		}
 		minutes[(first-1)/time.Minute]++
@@ -209,13 +213,12 @@ func TestIdlePollsAreSpread(t *testing.T) {
 
 // tellingClients hand out what a watch tells and ends by.
 type tellingClients struct {
-	kinds talos.Kinds
 	tell  func(talos.StateDigest)
 	ended func(error)
 }
 
-func (c *tellingClients) Watch(_ context.Context, _ string, kinds talos.Kinds, tell func(talos.StateDigest), ended func(error)) {
-	c.kinds, c.tell, c.ended = kinds, tell, ended
+func (c *tellingClients) Watch(_ context.Context, _ string, tell func(talos.StateDigest), ended func(error)) {
+	c.tell, c.ended = tell, ended
 }
 
 type dropping struct {
@@ -228,13 +231,7 @@ func (s *dropping) Invalidate(types.NamespacedName) { s.times++ }
 
 // TestWatcherOf: the overview is dropped before a control plane is woken. Thousands of workers must not drop it.
 func TestWatcherOf(t *testing.T) {
-	for role, want := range map[v1alpha1.MachineRole]struct {
-		kinds talos.Kinds
-		times []int
-	}{
-		v1alpha1.RoleWorker:       {talos.WorkerKinds(), []int{0, 0}},
-		v1alpha1.RoleControlPlane: {talos.ControlPlaneKinds(), []int{1, 2}},
-	} {
+	for role, want := range map[v1alpha1.MachineRole][]int{v1alpha1.RoleWorker: {0, 0}, v1alpha1.RoleControlPlane: {1, 2}} {
 		mg, c, s := workerAt("192.0.2.9"), &tellingClients{}, &dropping{}
 		mg.Spec.ForProvider.Role = role
 		var times []int
@@ -242,8 +239,8 @@ func TestWatcherOf(t *testing.T) {
 		WatcherOf(mg, c, s)(t.Context(), "", func(talos.StateDigest) { wake() }, func(error) { wake() })
 		c.tell(8)
 		c.ended(errors.New("the connection broke"))
-		if !slices.Equal(times, want.times) || !slices.Equal(c.kinds, want.kinds) {
-			t.Errorf("a %s is watched for %v, and is woken after %v dropped overviews; want %v", role, c.kinds, times, want)
+		if !slices.Equal(times, want) {
+			t.Errorf("a %s is woken after %v dropped overviews; want %v", role, times, want)
 		}
 	}
 }

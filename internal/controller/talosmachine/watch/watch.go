@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/controller/idle"
 	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -31,7 +32,7 @@ const (
 
 // A Client watches the Talos API of machines.
 type Client interface {
-	Watch(ctx context.Context, address string, kinds talos.Kinds, notify func(talos.StateDigest), ended func(error))
+	Watch(ctx context.Context, address string, notify func(talos.StateDigest), ended func(error))
 }
 
 // A Cache is the part of survey.Cache that events use.
@@ -45,12 +46,14 @@ type Sources struct {
 	Machines *Machines
 	Nodes    *Nodes
 	finder   finder
+	idle     *idle.Poller
 }
 
 // New returns Sources that find TalosMachines in a cached client.
-func New(cached client.Reader, indexer client.FieldIndexer, c clock.Clock) Sources {
-	f := newFinder(cached, indexer)
-	return Sources{Machines: NewMachines(c), Nodes: newNodeWatches(f), finder: f}
+func New(cached client.Reader, indexer client.FieldIndexer, c clock.Clock, poller *idle.Poller) Sources {
+	f, machines := newFinder(cached, indexer), NewMachines(c)
+	machines.isProbed = poller.Covers
+	return Sources{Machines: machines, Nodes: newNodeWatches(f), finder: f, idle: poller}
 }
 
 // Start adds the background tasks to the manager. poll is how often the sources of patches are checked.
@@ -78,6 +81,7 @@ func (s Sources) AddTo(b *builder.Builder, c Cache) *builder.Builder {
 		Watches(&v1alpha1.TalosMachine{}, duplicateHandler(c)).
 		Watches(&v1alpha1.TalosMachine{}, s.finder.removalHandler(c)).
 		Watches(&coordinationv1.Lease{}, s.finder.lockWaitersHandler(), builder.WithPredicates(lockReleased())).
+		WatchesRawSource(s.idle.ControlPlanes(s.finder.pollControlPlanes)).
 		WatchesRawSource(source.Channel(s.Nodes.events, &handler.EnqueueRequestForObject{})).
 		WatchesRawSource(source.Channel(s.Machines.events, &handler.EnqueueRequestForObject{}))
 }
