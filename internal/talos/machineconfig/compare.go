@@ -19,6 +19,8 @@ import (
 const (
 	maxDiffLines = 50
 	maxDiffBytes = 8 << 10
+	// maxDiffCandidates limits the lines that are formatted, including those that do not fit. Each is searched for every secret.
+	maxDiffCandidates = 2 * maxDiffLines
 )
 
 // A Comparison describes the differences between the desired and the running configuration of a machine.
@@ -150,8 +152,11 @@ func (d *diff) add(at path, have, want any) {
 	d.count++
 	d.effects.add(at)
 	fmt.Fprintf(d.digest, "%q %v %v\n", at, have, want) // fmt prints maps in key order, so the digest is deterministic.
+	if len(d.lines) >= maxDiffLines || d.count > maxDiffCandidates {
+		return
+	}
 	line := d.line(at, have, want)
-	if len(d.lines) >= maxDiffLines || d.bytes+len(line) > maxDiffBytes {
+	if d.bytes+len(line) > maxDiffBytes {
 		return
 	}
 	d.lines, d.fields = append(d.lines, line), append(d.fields, redactStrings(fieldName(at).String(), d.secrets))

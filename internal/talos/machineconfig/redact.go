@@ -84,6 +84,9 @@ func longestFirst(all []string) []string {
 // redactStrings replaces every occurrence of the given strings, in plain or quoted form.
 func redactStrings(s string, texts []string) string {
 	for _, t := range texts {
+		if len(t) > len(s) { // An inline manifest can have a megabyte, and quoting it for each line would take minutes.
+			continue
+		}
 		s = strings.ReplaceAll(s, t, hidden)
 		quoted := fmt.Sprintf("%q", t)
 		s = strings.ReplaceAll(s, quoted[1:len(quoted)-1], hidden)
