@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"path/filepath"
 	"strings"
 	"time"
@@ -29,6 +31,8 @@ const (
 	// heavy and other name the namespaces of the two tenants, their clusters and their ClusterProviderConfigs.
 	heavy, other = "heavy", "other"
 
+	bucket = "snapshots"
+
 	heavyWorkers   = 9
 	heavySnapshots = 100
 
@@ -40,6 +44,7 @@ const (
 type tenants struct {
 	*bench
 
+	store *s3.Service
 	// otherMachine is the simulated control plane of the other tenant.
 	otherMachine string
 }
@@ -47,21 +52,39 @@ type tenants struct {
 func runTenants(ctx context.Context, o Options) error {
 	with := lab.Options{Machines: heavyWorkers + 2, ProviderEnv: []string{fmt.Sprintf("GOMEMLIMIT=%dMiB", exampleMemoryLimit*9/10)}}
 	return inLab(ctx, o, with, func(ctx context.Context, b *bench) (err error) {
-		store, err := s3.Start(ctx, filepath.Join(b.lab.Dir, "s3"), other, o.Out)
+		store, err := s3.Start(ctx, filepath.Join(b.lab.Dir, "s3"), bucket, o.Out)
 		if err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, store.Stop()) }()
-		ended := make(chan struct{})
-		stalled := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-ended }))
-		defer stalled.Close()
-		defer close(ended)
-		t := &tenants{bench: b, otherMachine: b.blank[0].Name}
-		if err := errors.Join(t.addTenant(ctx, other, 9, store.Endpoint, 0), t.addTenant(ctx, heavy, 10, stalled.URL, heavyWorkers)); err != nil {
+		stalled, stop, err := stallUploads(store.Endpoint)
+		if err != nil {
+			return err
+		}
+		defer stop()
+		t := &tenants{bench: b, store: store, otherMachine: b.blank[0].Name}
+		if err := errors.Join(t.addTenant(ctx, other, 9, store.Endpoint, 0), t.addTenant(ctx, heavy, 10, stalled, heavyWorkers)); err != nil {
 			return err
 		}
 		return t.run(ctx)
 	})
+}
+
+// stallUploads starts a proxy for an S3 service that never responds to a write.
+func stallUploads(service string) (endpoint string, stop func(), err error) {
+	to, err := url.Parse(service)
+	if err != nil {
+		return "", nil, err
+	}
+	reads, ended := httputil.NewSingleHostReverseProxy(to), make(chan struct{})
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet && r.Method != http.MethodHead {
+			<-ended
+			return
+		}
+		reads.ServeHTTP(w, r)
+	}))
+	return s.URL, func() { close(ended); s.Close() }, nil
 }
 
 func (t *tenants) run(ctx context.Context) error {
@@ -91,7 +114,7 @@ func (t *tenants) run(ctx context.Context) error {
 		return err
 	}
 	fmt.Fprintf(t.o.Out, "\n%s\nPeak resident memory: %d MiB, %s of the example's limit\n"+
-		"A restore in another namespace sent its first mutating call after %s\n",
+		"A restore in another namespace had stored its first copy of the etcd data after %s\n",
 		t.host(), status.VmHWM>>20, ratio(int(status.VmHWM>>20), exampleMemoryLimit), short(took))
 	return nil
 }
@@ -104,7 +127,7 @@ func (t *tenants) addTenant(ctx context.Context, name string, host int, store st
 	}
 	config := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: name}}
 	config.Spec.Credentials.Source = xpv2.CredentialsSourceNone
-	config.Spec.Snapshots = &v1alpha1.SnapshotStore{S3: &v1alpha1.SnapshotBucket{Endpoint: store, Bucket: name}}
+	config.Spec.Snapshots = &v1alpha1.SnapshotStore{S3: &v1alpha1.SnapshotBucket{Endpoint: store, Bucket: bucket}}
 	config.Spec.Snapshots.S3.SecretRef.Namespace, config.Spec.Snapshots.S3.SecretRef.Name = name, keys.GetName()
 	t.namespace = name
 	errs := []error{
@@ -153,7 +176,8 @@ func (t *tenants) snapshotOther(ctx context.Context) error {
 	})
 }
 
-// restoreOther stops the etcd of the other tenant, and returns the time from the creation of a restore to its first mutating call.
+// restoreOther stops the etcd of the other tenant, and returns the time until a restore has completed its first step, which copies the
+// etcd data to the store.
 func (t *tenants) restoreOther(ctx context.Context) (time.Duration, error) {
 	c := &v1alpha1.TalosCluster{}
 	if err := t.kube.Get(ctx, client.ObjectKey{Namespace: other, Name: other}, c); err != nil {
@@ -171,23 +195,25 @@ func (t *tenants) restoreOther(ctx context.Context) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
+	before, err := t.store.Objects(bucket)
+	if err != nil {
+		return 0, err
+	}
 	op := operation(other, "restore", v1alpha1.OperationRestore)
 	op.Spec.Restore = &v1alpha1.RestoreParameters{ClusterID: meta.GetExternalName(c)}
-	before, err := t.lab.Fleet.LastCall(ctx)
 	began := time.Now()
-	if err = errors.Join(err, t.kube.Create(ctx, op)); err != nil {
+	if err := t.kube.Create(ctx, op); err != nil {
 		return 0, err
 	}
 	err = t.poll(ctx, blink, patience, func(ctx context.Context) error {
-		sent, err := t.lab.Fleet.Changes(ctx, t.otherMachine, before)
-		if err == nil && len(sent) == 0 {
-			was := op.Status.Message
-			if err = t.kube.Get(ctx, client.ObjectKeyFromObject(op), op); op.Status.Message != was {
-				t.progressf("%s: %s", short(time.Since(began)), op.Status.Message)
+		now, _ := t.store.Objects(bucket) // An upload in progress renames its file.
+		for name := range now {
+			if before[name] == nil && strings.Contains(name, op.GetName()) {
+				return nil
 			}
-			err = errors.Join(err, fmt.Errorf("the restore has not started: %s", op.Status.Message))
 		}
-		return err
+		err := t.kube.Get(ctx, client.ObjectKeyFromObject(op), op)
+		return errors.Join(err, fmt.Errorf("the restore has not stored a copy: %s", op.Status.Message))
 	})
 	return time.Since(began), err
 }
