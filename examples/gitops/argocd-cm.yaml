@@ -161,6 +161,11 @@ data:
     if because("Synced", { ReconcilePaused = true }) then
       return { status = "Suspended", message = "Paused: the resource is not reconciled" }
     end
+    -- A claim is synced before its composite is reconciled, so its other conditions may describe the previous spec.
+    local claim = obj.kind == "TalosTopologyClaim" and conditions.ClaimObserved
+    if claim and claim.status ~= "Unknown" and claim.message ~= "Generation " .. tostring(obj.metadata.generation) then
+      return { status = "Progressing", message = "Crossplane has not reconciled the latest change yet" }
+    end
     if is("Valid", "False") then
       return health("Degraded", "Valid")
     end
@@ -173,11 +178,6 @@ data:
     end
     if is("Synced", "False") then
       return health("Degraded", "Synced")
-    end
-    -- A claim is synced before its composite is reconciled, so its other conditions may describe the previous spec.
-    local claim = conditions.ClaimObserved
-    if obj.kind == "TalosTopologyClaim" and claim ~= nil and claim.message ~= "Generation " .. tostring(obj.metadata.generation) then
-      return { status = "Progressing", message = "Crossplane has not reconciled the latest change yet" }
     end
     if because("ClusterReady", { EtcdAlarm = true, EtcdSplit = true, PKIMissing = true, QuorumLost = true }) then
       return health("Degraded", "ClusterReady")

@@ -88,12 +88,13 @@ spec:
         ['Ready', 'Synced', 'ClusterReady', 'MachinesReady', 'MachinesUpToDate'].all(t,
           status.conditions.exists(c, c.type == t && c.status == 'True')) &&
         !status.conditions.exists(c, c.type == 'VMsReady' && c.status != 'True') &&
-        !status.conditions.exists(c, c.type == 'ClaimObserved' && kind == 'TalosTopologyClaim' &&
-          (c.status != 'True' || c.message != 'Generation ' + string(metadata.generation))) &&
         status.conditions.exists(c, c.type == 'Removal' && c.reason == 'NothingToRemove')
     - apiVersion: topology.ichor.maesh.dev/v1alpha1
       kind: TalosTopologyClaim
-      inProgress: *stale
+      # A claim is synced before its composite is reconciled, so its other conditions may describe the previous spec.
+      inProgress: >-
+        status.conditions.exists(c, (c.type == 'Synced' && has(c.observedGeneration) && c.observedGeneration != metadata.generation) ||
+          (c.type == 'ClaimObserved' && c.status != 'Unknown' && c.message != 'Generation ' + string(metadata.generation)))
       failed: *refused
       current: *settled
     - apiVersion: topology.ichor.maesh.dev/v1alpha1

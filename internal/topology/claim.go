@@ -25,16 +25,17 @@ func requireClaim(in *Input, all map[string]*fnv1.ResourceSelector) {
 //
 // Crossplane marks a claim as synced as soon as it has copied the spec, and then copies the older conditions of the composite. The
 // generation is in a condition, because Crossplane writes the other status fields before the conditions.
-func claimObserved(req *fnv1.RunFunctionRequest, composed topology.TalosTopologySpec) *fnv1.Condition {
-	var claim struct {
+func claimObserved(req *fnv1.RunFunctionRequest) *fnv1.Condition {
+	var claim, composite struct { // Input.Spec cannot be compared, because it has the defaults of the classes.
 		Metadata metav1.ObjectMeta          `json:"metadata"`
 		Spec     topology.TalosTopologySpec `json:"spec"`
 	}
 	found := req.GetRequiredResources()[requiredClaim].GetItems()
 	switch {
-	case len(found) != 1 || decode(found[0].GetResource(), &claim) != nil:
+	case len(found) != 1 || decode(found[0].GetResource(), &claim) != nil,
+		decode(req.GetObserved().GetComposite().GetResource(), &composite) != nil:
 		return nil
-	case !equality.Semantic.DeepEqual(claim.Spec, composed):
+	case !equality.Semantic.DeepEqual(claim.Spec, composite.Spec):
 		return newCondition(topology.TypeClaimObserved, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonSpecDiffers,
 			"The composite does not have the spec of the claim yet. If this lasts, undo any direct edit of the composite")
 	}

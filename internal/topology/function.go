@@ -65,11 +65,11 @@ func compose(req *fnv1.RunFunctionRequest, rsp *fnv1.RunFunctionResponse, now ti
 	if err != nil {
 		return err
 	}
-	claim := claimObserved(req, in.Spec)
+	claim := claimObserved(req)
 	switch isBreakerOpen := !in.LookedAt.IsZero(); {
 	case plan.isBetweenSteps(in), isBreakerOpen && len(plan.VMs) > 0:
 		rsp.Meta.Ttl = durationpb.New(stepTTL)
-	case isBreakerOpen, !in.isSettled(plan), claim.GetReason() == topology.ReasonSpecDiffers: // No event follows if the claim was stale.
+	case isBreakerOpen, !in.isSettled(plan), claim.GetReason() == topology.ReasonSpecDiffers:
 		rsp.Meta.Ttl = durationpb.New(activeTTL)
 	}
 	objects, err := Render(in, plan)

@@ -231,7 +231,11 @@ func topologySamples() map[string]sample {
 		"TopologyChanged": {kind, with(changed), progressing, notReconciled, inProgress},
 		"ClaimObserved":   {kind, with(observed(0)), healthy, "", current},
 		"ClaimOnlySynced": {kind, with(observed(-1)), progressing, notReconciled, inProgress},
-		"ClaimDiffers":    {kind, with(no("ClaimObserved", "SpecDiffers", "not yet")), progressing, notReconciled, inProgress},
+		"ClaimCorrected":  {kind, with(observed(-1), no("Valid", "Invalid", "no count")), progressing, notReconciled, inProgress},
+		"ClaimUnreadable": {
+			kind, with(condition("ClaimObserved", "Unknown", "FatalError", ""), no("Valid", "Invalid", "x")), degraded, "Invalid: x", failed,
+		},
+		"ClaimDiffers": {kind, with(no("ClaimObserved", "SpecDiffers", "not yet")), progressing, notReconciled, inProgress},
 		"TopologyComesUp": {
 			kind,
 			with(no("Ready", "Creating", ""), no("ClusterReady", "Bootstrapping", "sent to cp-1")),
