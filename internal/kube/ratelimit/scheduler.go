@@ -25,6 +25,31 @@ type lane struct {
 	priority int
 }
 
+// These classes of priorities have their own shares of the workers.
+const (
+	polls = iota
+	changes
+	inProgress
+)
+
+func (l lane) class() int {
+	switch {
+	case l.priority < 0:
+		return polls
+	case l.priority < highPriority:
+		return changes
+	}
+	return inProgress
+}
+
+// A usage holds a number of workers for each class, together with the lower classes.
+type usage [inProgress + 1]int
+
+// shares holds the percentage of the workers that the classes may use. One namespace may use namespaceShare percent of each.
+var shares = usage{polls: 50, changes: 90, inProgress: 100}
+
+const namespaceShare = 60
+
 type dueRequest struct {
 	reconcile.Request
 	lane
@@ -42,9 +67,9 @@ type scheduler struct {
 	stopped bool
 	lanes   map[lane]*list.List
 	due     map[reconcile.Request]*list.Element
-	running map[reconcile.Request]group
+	running map[reconcile.Request]lane
 	// busy counts the running requests of each group.
-	busy map[group]int
+	busy map[group]usage
 	// served holds the value of sequence when a namespace last started a request.
 	served   map[string]uint64
 	sequence uint64
@@ -53,7 +78,7 @@ type scheduler struct {
 func newScheduler(workers int) *scheduler {
 	s := &scheduler{
 		workers: workers, lanes: map[lane]*list.List{}, due: map[reconcile.Request]*list.Element{},
-		running: map[reconcile.Request]group{}, busy: map[group]int{}, served: map[string]uint64{},
+		running: map[reconcile.Request]lane{}, busy: map[group]usage{}, served: map[string]uint64{},
 	}
 	s.changed = sync.NewCond(&s.mu)
 	return s
@@ -102,10 +127,8 @@ func (s *scheduler) next() (dueRequest, bool) {
 		r := requestOf(e)
 		s.remove(e)
 		s.sequence++
-		s.running[r.Request], s.served[r.namespace] = r.group, s.sequence
-		for _, g := range r.withParents() {
-			s.busy[g]++
-		}
+		s.running[r.Request], s.served[r.namespace] = r.lane, s.sequence
+		s.count(r.lane, 1)
 		if len(s.due) == 0 {
 			clear(s.served)
 		}
@@ -141,23 +164,34 @@ func (s *scheduler) precedes(a, b dueRequest) bool {
 	}
 	return cmp.Or(
 		cmp.Compare(s.served[a.namespace], s.served[b.namespace]),
-		cmp.Compare(s.busy[a.group], s.busy[b.group]),
+		cmp.Compare(s.busy[a.group][inProgress], s.busy[b.group][inProgress]),
 		cmp.Compare(a.arrival, b.arrival),
 	) < 0
 }
 
-// hasWorker reports whether a request of the lane may start. Polls and retries may use 50% of the workers, changes 90%, and work in
-// progress all of them. One namespace may use 60% of each share.
+// hasWorker reports whether a request of the lane may start.
 func (s *scheduler) hasWorker(l lane) bool {
-	share := s.workers
-	switch {
-	case l.priority < 0:
-		share = s.workers / 2
-	case l.priority < highPriority:
-		share = s.workers * 9 / 10
+	process, namespace := s.busy[group{}], s.busy[group{namespace: l.namespace}]
+	for class := l.class(); class <= inProgress; class++ {
+		limit := s.workers * shares[class] / 100
+		if process[class] >= max(limit, clusterWorkers) || namespace[class] >= max(limit*namespaceShare/100, clusterWorkers) {
+			return false
+		}
 	}
-	return s.busy[l.group] < clusterWorkers && s.busy[group{namespace: l.namespace}] < max(share*6/10, clusterWorkers) &&
-		s.busy[group{}] < max(share, clusterWorkers)
+	return s.busy[l.group][inProgress] < clusterWorkers
+}
+
+// count adds to the number of running requests of a lane.
+func (s *scheduler) count(l lane, n int) {
+	for _, g := range l.withParents() {
+		used := s.busy[g]
+		for class := l.class(); class <= inProgress; class++ {
+			used[class] += n
+		}
+		if s.busy[g] = used; used == (usage{}) {
+			delete(s.busy, g)
+		}
+	}
 }
 
 func (s *scheduler) finish(r reconcile.Request) {
@@ -168,11 +202,7 @@ func (s *scheduler) finish(r reconcile.Request) {
 		return
 	}
 	delete(s.running, r)
-	for _, g := range of.withParents() {
-		if s.busy[g]--; s.busy[g] == 0 {
-			delete(s.busy, g)
-		}
-	}
+	s.count(of, -1)
 	s.changed.Signal()
 }
 

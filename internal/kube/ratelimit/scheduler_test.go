@@ -48,6 +48,16 @@ func TestBlockedReconcilesLeaveWorkersForOthers(t *testing.T) {
 	}
 }
 
+func TestUrgentWorkOfOneNamespaceLeavesWorkersForPolls(t *testing.T) {
+	s := newScheduler(DefaultConcurrency)
+	s.addMachines("a", 200, 5, highPriority)
+	s.startAll()
+	s.addMachines("b", 1, 5, lowPriority)
+	if got := len(s.startAll()); got != 5 {
+		t.Errorf("%d of 5 polls started", got)
+	}
+}
+
 func TestNamespacesTakeTurns(t *testing.T) {
 	s := newScheduler(DefaultConcurrency)
 	s.addMachines("a", 1, 4, highPriority)
