@@ -39,7 +39,7 @@ type reader struct {
 	client.Reader
 
 	source machineSource
-	reads  Reads[struct{}, v1alpha1.TalosMachineList]
+	reads  Reads[string, v1alpha1.TalosMachineList]
 	lists  Lists[struct{}, *v1alpha1.TalosMachine]
 }
 
@@ -64,7 +64,11 @@ func (r *reader) List(ctx context.Context, list client.ObjectList, opts ...clien
 	if !ok || o.LabelSelector != nil || o.FieldSelector != nil || o.Limit > 0 || o.Continue != "" || o.Raw != nil {
 		return r.Reader.List(ctx, list, opts...)
 	}
-	all, err := r.reads.Next(ctx, struct{}{}, r.listAll)
+	scope := ""
+	if r.isSmall(ctx, o.Namespace) {
+		scope = o.Namespace
+	}
+	all, err := r.reads.Next(ctx, scope, func(ctx context.Context) (v1alpha1.TalosMachineList, error) { return r.listAll(ctx, scope) })
 	if err != nil {
 		return err
 	}
@@ -84,8 +88,24 @@ func (r *reader) List(ctx context.Context, list client.ObjectList, opts ...clien
 	return nil
 }
 
-// listAll returns all TalosMachines at a single resource version.
-func (r *reader) listAll(ctx context.Context) (v1alpha1.TalosMachineList, error) {
+// smallNamespace is the number of machines below which a namespace is listed on its own, instead of sharing the list of all namespaces.
+const smallNamespace = 100
+
+// isSmall reports whether the cache has few machines in a namespace. A wrong result only costs time.
+func (r *reader) isSmall(ctx context.Context, namespace string) bool {
+	cached, l := r.source.cached(ctx), &v1alpha1.TalosMachineList{}
+	return namespace != "" && cached != nil &&
+		cached.List(ctx, l, client.InNamespace(namespace), client.Limit(smallNamespace), client.UnsafeDisableDeepCopy) == nil &&
+		len(l.Items) < smallNamespace
+}
+
+// listAll returns the TalosMachines of one namespace, or else of all namespaces, at a single resource version.
+func (r *reader) listAll(ctx context.Context, namespace string) (v1alpha1.TalosMachineList, error) {
+	if namespace != "" {
+		var l v1alpha1.TalosMachineList
+		err := r.Reader.List(ctx, &l, client.InNamespace(namespace))
+		return l, err
+	}
 	all, version, err := r.lists.Read(ctx, struct{}{}, r.source)
 	out := v1alpha1.TalosMachineList{Items: make([]v1alpha1.TalosMachine, len(all))}
 	out.ResourceVersion = version
