@@ -93,24 +93,22 @@ func (j *Validator) renderAs(
 	// Match the running machines: a cluster keeps its initial configuration form, and older Talos versions do not support newer forms.
 	in.Bundle, in.ContractVersion = bundle.WithHistory(beganWith), compat.Oldest(c.Status.AtProvider.Versions.Talos)
 	for _, p := range spec.Patches(c, m) {
-		data, ok := j.configMaps.Text(ctx, m.GetNamespace(), p.ConfigPatch)
-		switch {
-		case !ok:
-			v.skipped = append(v.skipped, p)
-		case definer != "" && machineconfig.UndefinedVariable(p.Load(data)) != "":
-			v.notes = append(v.notes, fmt.Sprintf("%s was not validated, because it uses the variable %q, which %s must define",
-				p.Name, machineconfig.UndefinedVariable(p.Load(data)), definer))
-		default:
+		if data, ok := j.configMaps.Text(ctx, m.GetNamespace(), p.ConfigPatch); ok {
 			in.Patches = append(in.Patches, p.Load(data))
+		} else {
+			v.skipped = append(v.skipped, p)
 		}
 	}
 	if cost := in.Cost(); cost > 0 {
-		// Admission has its own share, so that the reconciles of a namespace cannot delay the correction of its patches.
-		release, ok := machineconfig.Memory.Acquire(ctx, "admission/"+m.GetNamespace(), cost)
+		// Admission has its own queue, so that the correction of a patch does not wait for all machines of the namespace.
+		release, ok := cost.Pool().Acquire(ctx, m.GetNamespace()+"/admission", int64(cost))
 		if !ok {
 			return renderResult{err: fmt.Errorf("other large configurations use the memory of the provider; try again: %w", ctx.Err())}
 		}
 		defer release()
+	}
+	if definer != "" {
+		in.Patches, v.notes = withoutUndefined(in.Patches, definer)
 	}
 	var config []byte
 	if config, v.err = machineconfig.Render(in); v.err == nil {
@@ -119,6 +117,18 @@ func (j *Validator) renderAs(
 	}
 	v.machine.IsPartial = v.err != nil || len(v.skipped)+len(v.notes) > 0
 	return v.withoutUncertainError(definer)
+}
+
+// withoutUndefined drops the patches that use an undefined variable, and returns a note for each.
+func withoutUndefined(all []machineconfig.Patch, definer string) (kept []machineconfig.Patch, notes []string) {
+	for _, p := range all {
+		if name := machineconfig.UndefinedVariable(p); name != "" {
+			notes = append(notes, fmt.Sprintf("%s was not validated, because it uses the variable %q, which %s must define", p.Name, name, definer))
+		} else {
+			kept = append(kept, p)
+		}
+	}
+	return kept, notes
 }
 
 // withoutUncertainError drops an error that a patch which was not rendered may fix. definer names the object that has further patches, or

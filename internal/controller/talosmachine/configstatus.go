@@ -21,7 +21,9 @@ import (
 
 func (e *external) setDriftStatus(mg *v1alpha1.TalosMachine) {
 	c, annotations := &mg.Status.AtProvider.Config, e.cluster.GetAnnotations()
-	c.ClusterGeneration = e.cluster.GetGeneration()
+	if c.ClusterGeneration = e.cluster.GetGeneration(); e.observed.drift.AwaitsMemory {
+		c.ClusterGeneration = 0 // The machine was not compared, so the rollout must not count it as up to date.
+	}
 	c.Kubelets, c.Rotation = annotations[v1alpha1.AnnotationKubelets], annotations[v1alpha1.AnnotationRotation]
 	if contract, known := e.observed.drift.Contract.Get(); known {
 		c.Contract = contract

@@ -3,7 +3,6 @@ package talosmachine
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/controller/talosmachine/status"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/kube/conditions"
@@ -72,16 +72,13 @@ func (e *external) retryInstallerPull(mg *v1alpha1.TalosMachine) {
 	}
 }
 
-// failedPull describes the failed pull that defers the Kubernetes upgrade of the machine, if any. It reads the other machines only during
-// an upgrade.
-func (e *external) failedPull(ctx context.Context, mg *v1alpha1.TalosMachine) (string, error) {
+// failedPull describes the failed pull that defers the Kubernetes upgrade of the machine, if any. f has all machines with a failed pull.
+func (e *external) failedPull(f facts.Cluster, mg *v1alpha1.TalosMachine) string {
 	desired := e.cluster.DesiredVersions().Kubernetes
-	if running, known := e.observed.Config.Get(); !known || !upgrade.IsKubeletOutdated(machineconfig.KubeletVersion(running.Active), desired) {
-		return "", nil
+	notice := upgrade.FailedPullNotice(f, idOf(mg), desired, e.cluster.GetAnnotations()[v1alpha1.AnnotationKubelets])
+	running, known := e.observed.Config.Get()
+	if notice == "" || !known || !upgrade.IsKubeletOutdated(machineconfig.KubeletVersion(running.Active), desired) {
+		return ""
 	}
-	all, err := e.cache.Cluster(ctx, clusterOf(mg), e.idleMaxAge)
-	if err != nil {
-		return "", fmt.Errorf("cannot survey the cluster: %w", err)
-	}
-	return upgrade.FailedPullNotice(all, idOf(mg), desired, e.cluster.GetAnnotations()[v1alpha1.AnnotationKubelets]), nil
+	return notice
 }

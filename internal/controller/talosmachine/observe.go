@@ -249,13 +249,9 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 		return err
 	}
 	o.phase, o.facts, o.annotated = phaseConfigured, f, annotateJoined(mg, f, o.Live) || o.annotated
-	failedPull, err := e.failedPull(ctx, mg)
-	if err != nil {
-		return err
-	}
 	o.drift, err = e.drift.Detect(ctx, drift.Input{
 		Subject: e.subject(mg), API: e.clients.Machine(mg.Spec.ForProvider.Address), Facts: f, Locked: o.locked, LockedSince: o.lockedSince,
-		TracksInstaller: e.actor.HasUnrecordedResult(disruptionOf(mg, purposeConfig)), FailedPull: failedPull,
+		TracksInstaller: e.actor.HasUnrecordedResult(disruptionOf(mg, purposeConfig)), FailedPull: e.failedPull(f, mg),
 	})
 	if err != nil {
 		e.retryInstallerPull(mg)

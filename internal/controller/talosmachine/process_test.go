@@ -28,6 +28,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/controller/idle"
 	"github.com/maesh/provider-ichor/internal/controller/talosmachine/watch"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -314,7 +315,7 @@ func (b *bench) newProcess() process {
 			actor:   actor,
 			hints:   hints,
 			marker:  &marker{record: event.NewNopRecorder(), clock: b.clock},
-			watches: watch.New(nil, noIndexer{}, b.clock),
+			watches: watch.New(nil, noIndexer{}, b.clock, idle.New(b.clock, time.Minute)),
 			drift:   &drift.Detector{Clock: b.clock, Settle: 2 * pass, TryFor: tryIntervals * pass},
 		},
 		usage: nopTracker{},

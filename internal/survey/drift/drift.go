@@ -93,6 +93,8 @@ type Result struct {
 	PatchesImage facts.Known[bool]
 	// Images are the Kubernetes images that the machine must pull now, or nil.
 	Images *Images
+	// AwaitsMemory is true if nothing was compared because of ErrNoMemory.
+	AwaitsMemory bool
 }
 
 // Images are the images of a Kubernetes version, by image store.
@@ -112,9 +114,12 @@ type comparison struct {
 
 // Detect compares a configured machine with its spec. After an error, the result holds the fields that were computed before it.
 func (d *Detector) Detect(ctx context.Context, in Input) (Result, error) {
+	r := reservationOf(ctx)
+	r.holdsLock = in.Locked
+	defer r.freeIfSmall()
 	c := &comparison{Detector: d, Input: in, talos: in.talosBuild()}
 	err := c.run(ctx)
-	if errors.Is(err, ErrNoMemory) {
+	if c.result.AwaitsMemory = errors.Is(err, ErrNoMemory); c.result.AwaitsMemory {
 		c.result.Config.Active, err = facts.Unknown[bool](err.Error()), nil
 	}
 	return c.result, err

@@ -12,6 +12,7 @@ import (
 // FirstConfig returns the configuration for a machine in maintenance mode, or an error if the machine must not receive it. Such a machine
 // validates a configuration against the Talos version that it runs, not against the version that it installs.
 func (s Subject) FirstConfig(ctx context.Context) ([]byte, error) {
+	defer reservationOf(ctx).freeIfSmall()
 	medium, known := s.Live.TalosVersion.Get()
 	if !known {
 		return nil, fmt.Errorf("cannot configure %q: its Talos version is unknown: %s", s.Machine.GetName(), s.Live.TalosVersion.Why())

@@ -11,82 +11,99 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-const (
-	// maxWaitingInput is the size up to which a reconcile keeps its patches and its running configuration while it waits for memory.
-	maxWaitingInput = 512 << 10
-	// maxMemoryWait is how long such a reconcile waits.
-	maxMemoryWait = 20 * time.Second
-)
+// maxMemoryWait is how long a reconcile waits for memory. It then continues without it, so that it can renew a lock or report the wait.
+const maxMemoryWait = 20 * time.Second
 
-// ErrNoMemory means that a configuration cannot be processed in this reconcile. The next one waits for its turn before it reads anything.
+// ErrNoMemory means that a configuration cannot be processed in this reconcile. The next one waits for memory before it reads anything.
 var ErrNoMemory = errors.New("other large configurations use the memory of the namespace or of the provider. Resumes automatically")
 
-// A reservation is the share of machineconfig.Memory that one reconcile holds. Only that reconcile uses it.
+// A reservation is the memory that one reconcile has reserved. Only that reconcile uses it.
 type reservation struct {
+	// namespace is empty outside LimitMemory, where nothing is reserved.
 	namespace string
+	holdsLock bool
 	// needed is the largest cost that the reconcile has requested, and held is the cost that release returns.
-	needed, held int64
+	needed, held machineconfig.Cost
 	release      func()
+	isRefused    bool
 }
 
 type reservationKey struct{}
 
-// LimitMemory returns a reconciler of TalosMachines whose large configurations take turns. The cost of a machine is known only after its
-// configuration and patches were read, so each reconcile first reserves the cost of the previous one.
+func reservationOf(ctx context.Context) *reservation {
+	if r, ok := ctx.Value(reservationKey{}).(*reservation); ok {
+		return r
+	}
+	return &reservation{}
+}
+
+// LimitMemory returns a reconciler of TalosMachines that limits the memory for their configurations. The cost of a machine is known only
+// after its configuration and patches were read. If it is large, the next reconcile reserves it before it reads them again.
 func LimitMemory(inner reconcile.Reconciler) reconcile.Reconciler {
-	var costs sync.Map
+	var large sync.Map
 	return reconcile.Func(func(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 		r := &reservation{namespace: req.Namespace}
 		defer r.free()
-		last, _ := costs.LoadAndDelete(req)
-		if cost, ok := last.(int64); ok && !r.acquire(ctx, cost) {
-			return reconcile.Result{}, ctx.Err()
+		stored, _ := large.LoadAndDelete(req)
+		if last, ok := stored.(reservation); ok {
+			r.holdsLock = last.holdsLock
+			r.acquire(ctx, last.needed, maxMemoryWait)
 		}
 		result, err := inner.Reconcile(context.WithValue(ctx, reservationKey{}, r), req)
-		if r.needed > 0 {
-			costs.Store(req, r.needed)
+		if r.needed.IsLarge() {
+			large.Store(req, reservation{holdsLock: r.holdsLock, needed: r.needed})
 		}
-		if r.needed > r.held && err == nil {
+		if r.isRefused && err == nil {
 			result = reconcile.Result{RequeueAfter: time.Second}
 		}
 		return result, err
 	})
 }
 
-// reserve makes the reservation of the current reconcile cover an input. It does nothing outside LimitMemory.
+// reserve makes the reservation of the current reconcile cover an input. It does not wait for a large cost, because each waiting
+// reconcile would keep megabytes of input.
 func reserve(ctx context.Context, in machineconfig.Input) error {
-	r, ok := ctx.Value(reservationKey{}).(*reservation)
-	if !ok {
+	r := reservationOf(ctx)
+	if r.namespace == "" {
 		return nil
 	}
 	if r.needed = max(r.needed, in.Cost()); r.needed <= r.held {
 		return nil
 	}
 	r.free() // Two reconciles that keep their shares could wait for each other.
-	size := len(in.Running)
-	for _, p := range in.Patches {
-		size += len(p.Data)
+	wait := maxMemoryWait
+	if r.needed.IsLarge() {
+		wait = 0
 	}
-	if size > maxWaitingInput {
-		if r.release, ok = machineconfig.Memory.TryAcquire(r.namespace, r.needed); ok {
-			r.held = r.needed
-		}
-	} else {
-		ctx, cancel := context.WithTimeout(ctx, maxMemoryWait)
-		defer cancel()
-		ok = r.acquire(ctx, r.needed)
-	}
-	if !ok {
+	if r.acquire(ctx, r.needed, wait); r.held == 0 {
+		r.isRefused = true
 		return ErrNoMemory
 	}
 	return nil
 }
 
-func (r *reservation) acquire(ctx context.Context, cost int64) (ok bool) {
-	if r.release, ok = machineconfig.Memory.Acquire(ctx, r.namespace, cost); ok {
+func (r *reservation) acquire(ctx context.Context, cost machineconfig.Cost, wait time.Duration) {
+	tenant, ok := r.namespace, false
+	if r.holdsLock {
+		tenant += "/lock" // A change in progress must not wait behind all other machines of the namespace.
+	}
+	if wait == 0 {
+		r.release, ok = cost.Pool().TryAcquire(tenant, int64(cost))
+	} else {
+		ctx, cancel := context.WithTimeout(ctx, wait)
+		defer cancel()
+		r.release, ok = cost.Pool().Acquire(ctx, tenant, int64(cost))
+	}
+	if ok {
 		r.held = cost
 	}
-	return ok
+}
+
+// freeIfSmall ends a small reservation before the reconcile sends requests to a machine that may be slow.
+func (r *reservation) freeIfSmall() {
+	if !r.held.IsLarge() {
+		r.free()
+	}
 }
 
 func (r *reservation) free() {

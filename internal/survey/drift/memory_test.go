@@ -25,7 +25,7 @@ func TestLargeConfigurationsTakeTurns(t *testing.T) {
 			if err := reserve(ctx, inputs[req.Namespace]); errors.Is(err, ErrNoMemory) {
 				refused++
 			} else {
-				<-time.After(time.Minute)
+				<-time.After(time.Second)
 			}
 			return reconcile.Result{RequeueAfter: time.Hour}, nil
 		}))
@@ -41,11 +41,11 @@ func TestLargeConfigurationsTakeTurns(t *testing.T) {
 		}
 		other := make(chan time.Duration)
 		go func() { took, _ := run("other", "first"); other <- took }()
-		if took, next := run("heavy", "second"); took != 2*time.Minute || next != time.Hour || refused != 1 {
-			t.Errorf("the retry took %s and is repeated after %s; want it to wait for its turn", took, next)
+		if took, next := run("heavy", "second"); took != 2*time.Second || next != time.Hour || refused != 1 {
+			t.Errorf("the retry took %s and is repeated after %s; want it to wait for the first", took, next)
 		}
-		if took := <-other; took != time.Minute {
-			t.Errorf("another namespace waited for %s", took-time.Minute)
+		if took := <-other; took != time.Second {
+			t.Errorf("another namespace waited for %s", took-time.Second)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package drift
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 
@@ -22,7 +23,10 @@ func (s Subject) review(in machineconfig.Input, desired, running []byte) (warnin
 	p := s.Cluster.Spec.ForProvider
 	c.IsUncertain = s.Cluster.GetAnnotations()[v1alpha1.AnnotationBootstrapped] != "" || p.SecretsRef != nil || p.RestoreFrom != nil
 	if running != nil {
-		previous, err := spec.Describe(s.Cluster, s.Machine, in, running)
+		previous := d
+		if !bytes.Equal(desired, running) { // Describing is half of the cost of a restart.
+			previous, err = spec.Describe(s.Cluster, s.Machine, in, running)
+		}
 		// A newer Talos version can have settings that this provider cannot read.
 		if c.IsUncertain, c.IsUnreadable = false, err != nil; err == nil {
 			c.Previous = &previous

@@ -12,85 +12,109 @@ import (
 	"github.com/maesh/provider-ichor/internal/quota"
 )
 
-// A cost is an estimate of the memory that rendering and comparing a configuration needs, in bytes.
+// A Cost is an estimate of the memory that rendering and comparing a configuration needs, in bytes.
+type Cost int64
+
 const (
 	costPerValue = 2 << 10
 	costPerByte  = 32
+	// maxVariable is the size limit of a variable.
+	maxVariable = 1 << 10
+	// generatedCost is the cost of a configuration without patches.
+	generatedCost Cost = 1 << 20
 	// freeCost is the cost up to which nothing is reserved. It covers a configuration with ordinary patches.
-	freeCost = 4 << 20
+	freeCost Cost = 4 << 20
+	// smallCost covers the inline manifests of a CNI.
+	smallCost Cost = 48 << 20
 	// maxCost is the cost of the largest accepted patches.
-	maxCost = 224 << 20
+	maxCost Cost = 224 << 20
 	// maxDecoded is the size up to which a JSON 6902 patch is decoded to estimate its cost. A larger one has maxCost.
 	maxDecoded = 64 << 10
 )
 
-// Memory holds the costs that the process has reserved. One tenant can process its largest input, and still leaves room for others.
-var Memory = quota.New(maxCost+64<<20, maxCost)
+// Small and large costs have separate pools, so that the largest accepted patches never delay common ones.
+var (
+	smallMemory = quota.New(int64(2*smallCost), int64(smallCost))
+	largeMemory = quota.New(int64(maxCost), int64(maxCost))
+)
 
-// Cost returns the amount to reserve in Memory while the input is processed, or zero.
-func (in *Input) Cost() int64 {
-	var patches int64
+// IsLarge reports whether only a few configurations of this cost fit into memory.
+func (c Cost) IsLarge() bool { return c > smallCost }
+
+// Pool returns the pool of the process in which the cost must be reserved.
+func (c Cost) Pool() *quota.Pool {
+	if c.IsLarge() {
+		return largeMemory
+	}
+	return smallMemory
+}
+
+// Cost returns the amount to reserve while the input is processed, or zero.
+func (in *Input) Cost() Cost {
+	patched := generatedCost
 	for _, p := range in.Patches {
-		patches += patchCost(p.Data)
+		m := measurePatch(p.Data)
 		if p.Vars != nil {
-			patches += costPerByte * int64(min(bytes.Count(p.Data, []byte("${"))<<10, maxPatch))
+			m.size += m.variables * maxVariable
 		}
+		patched = min((patched+costOf(m))<<min(m.copies, maxCopies), maxCost) // Each copy can double the configuration.
 	}
 	// An encoded configuration has no aliases, and about one value per line.
 	running := costOf(meter{values: bytes.Count(in.Running, []byte("\n")), size: len(in.Running)})
-	if cost := max(patches, running); cost > freeCost {
+	if cost := max(patched, running); cost > freeCost {
 		return min(cost, maxCost)
 	}
 	return 0
 }
 
-func costOf(m meter) int64 { return int64(m.values)*costPerValue + int64(m.size)*costPerByte }
+func costOf(m meter) Cost { return Cost(m.values)*costPerValue + Cost(m.size)*costPerByte }
 
 var (
-	// patchCosts caches costs by the digest of a patch, because every reconcile needs them.
-	patchCosts = lru.New(4096)
+	// patchSizes caches measurements by the digest of a patch, because every reconcile needs them.
+	patchSizes = lru.New(4096)
 	// measuring serializes the parsing of large patches, which itself needs memory.
 	measuring sync.Mutex
 )
 
-func patchCost(data []byte) int64 {
+func measurePatch(data []byte) meter {
 	key := sha256.Sum256(data)
-	lookup := func() (int64, bool) {
-		cached, _ := patchCosts.Get(key)
-		cost, ok := cached.(int64)
-		return cost, ok
+	lookup := func() (meter, bool) {
+		cached, _ := patchSizes.Get(key)
+		m, ok := cached.(meter)
+		return m, ok
 	}
-	if cost, ok := lookup(); ok {
-		return cost
+	if m, ok := lookup(); ok {
+		return m
 	}
 	if len(data) > maxDecoded {
 		measuring.Lock()
 		defer measuring.Unlock()
 	}
-	cost, ok := lookup()
+	m, ok := lookup()
 	if !ok {
-		cost = measureCost(data)
-		patchCosts.Add(key, cost)
+		m = measureUncached(data)
+		patchSizes.Add(key, m)
 	}
-	return cost
+	return m
 }
 
-func measureCost(data []byte) int64 {
-	var m meter
+func measureUncached(data []byte) meter {
+	m, largest := meter{}, meter{values: maxValues, size: maxExpanded}
 	if len(data) > maxPatch || m.measureYAML(data) != nil {
-		return maxCost
+		return largest
 	}
 	switch {
 	case m.documents > 0 && !m.hasList: // The loader accepts JSON that is not valid YAML, so only a parsed map is a merge patch.
-		return costOf(m)
-	case len(data) > maxDecoded || costOf(m) > 8*freeCost:
-		return maxCost
+		return m
+	case len(data) > maxDecoded || costOf(m).IsLarge():
+		return largest
 	}
 	l, _ := loadPatch(Patch{Data: data}) // An invalid patch is not applied.
-	if slices.ContainsFunc(l.operations, func(o operation) bool {
-		return !slices.Contains([]string{"add", "remove", "replace", "test", "move"}, stringAt(o, "op"))
-	}) {
-		return maxCost // Each copy can double the configuration.
+	m = cmp.Or(l.size, m)
+	for _, o := range l.operations {
+		if !slices.Contains([]string{"add", "remove", "replace", "test", "move"}, stringAt(o, "op")) { // The name may be a variable.
+			m.copies++
+		}
 	}
-	return costOf(cmp.Or(l.size, m))
+	return m
 }

@@ -63,6 +63,8 @@ func checkSizes(patches []Patch) error {
 // A meter adds up the size of YAML or JSON values. It stops at the first exceeded limit, which also ends alias cycles.
 type meter struct {
 	values, size, documents, relocations int
+	// variables and copies count the references to variables and the copy operations. They only determine the Cost.
+	variables, copies int
 	// hasList is true if a YAML document is a list, like a JSON 6902 patch.
 	hasList bool
 }
@@ -74,6 +76,7 @@ func (m *meter) count(depth int, text string) error {
 		lines += strings.Count(text, " ")
 	}
 	m.values++
+	m.variables += strings.Count(text, "${")
 	m.size += len(text) + lines*depth*indentWidth
 	if depth > maxDepth {
 		return fmt.Errorf("it is nested more than %d levels deep", maxDepth)

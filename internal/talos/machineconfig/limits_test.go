@@ -171,25 +171,42 @@ func TestHarmlessYAMLAliasesAreAccepted(t *testing.T) {
 }
 
 func TestCost(t *testing.T) {
+	const copies = `{"op":"\u0063opy","from":"/machine","path":"/machine/kubelet/extraConfig"}`
 	laughs := "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n"
 	for i := range 3 {
 		laughs += fmt.Sprintf("a%d: &a%[1]d [%s]\n", i+1, strings.Repeat(fmt.Sprintf("*a%d, ", i), 20))
 	}
 	for name, tc := range map[string]struct {
 		patch       string
-		least, most int64
+		least, most Cost
 	}{
 		"Ordinary":   {extraConfig("a: b"), 0, 0},
 		"Operations": {`[{"op":"add","path":"/machine/env","value":{"A":"1"}}]`, 0, 0},
 		"CNI":        {manifestPatch("cni", 300<<10), freeCost, 32 << 20},
 		"ManyValues": {extraConfig("a: [" + strings.Repeat("0,", 99_000) + "]"), 190 << 20, maxCost},
 		"Aliases":    {laughs, 190 << 20, maxCost},
-		"Copy":       {`[{"op":"\u0063opy","from":"/machine","path":"/machine/kubelet/extraConfig"}]`, maxCost, maxCost},
+		"Copy":       {"[" + copies + "]", 0, 0},
+		"Copies":     {"[" + strings.Repeat(copies+",", 7) + copies + "]", maxCost, maxCost},
+		"Variables":  {extraConfig(`a: &a "` + strings.Repeat("${v}", 50) + `", b: [` + strings.Repeat("*a,", 110) + "]"), 170 << 20, maxCost},
 		"OnlyJSON":   {`[{"op":"add","path":"/a","value":["\ud83d\ude00"` + strings.Repeat(",0", 99_000) + `]}]`, maxCost, maxCost},
 	} {
-		in := Input{Patches: patches(tc.patch)}
+		in := Input{Patches: []Patch{{Data: []byte(tc.patch), Vars: map[string]string{}}}}
 		if got := in.Cost(); got < tc.least || got > tc.most {
 			t.Errorf("%s costs %d MiB, want %d to %d", name, got>>20, tc.least>>20, tc.most>>20)
 		}
+	}
+}
+
+// Each line of a diff is searched for each secret, and all values of these patches may be secret.
+func TestLargeDiffIsNotQuadratic(t *testing.T) {
+	running := render(t, func(*Input) {})
+	desired := render(t, func(in *Input) { in.Patches = patches(extraConfig(repeated("k#: secret-value-#,", 2000))) })
+	allocations := testing.AllocsPerRun(1, func() {
+		if c, err := Compare(desired, running); err != nil || c.differences != 2000 {
+			t.Errorf("got %d differences and %v", c.differences, err)
+		}
+	})
+	if allocations > 2000*2000/2 {
+		t.Errorf("2000 differences needed %.0f allocations", allocations)
 	}
 }
