@@ -17,6 +17,13 @@ const (
 	gcPercentBusy = 50
 )
 
+// gcPercentStart limits the GC percent during the first gcStartup. All connections are opened in that time, and the pages that they are
+// scattered across are never returned.
+const (
+	gcPercentStart = 20
+	gcStartup      = 3 * time.Minute
+)
+
 // minGCHeadroom is the minimum number of bytes that may be allocated between collections, unless that exceeds gcPercentBusy. With a
 // hundred machines, 15 percent is only two megabytes, and the resulting four collections per minute used half of the CPU time.
 const minGCHeadroom = 8 << 20
@@ -32,10 +39,10 @@ func tuneGC(ctx context.Context) {
 	ticker := time.NewTicker(gcTuneInterval)
 	defer ticker.Stop()
 	read := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
-	for before := uint64(0); ; {
+	for before, began := uint64(0), time.Now(); ; {
 		metrics.Read(read)
 		allocated, live := read[0].Value.Uint64(), read[1].Value.Uint64()
-		debug.SetGCPercent(gcPercent(allocated-before, live))
+		debug.SetGCPercent(gcPercent(allocated-before, live, time.Since(began)))
 		before = allocated
 		select {
 		case <-ctx.Done():
@@ -46,6 +53,9 @@ func tuneGC(ctx context.Context) {
 }
 
 // gcPercent returns the GC percent that leaves room for the bytes allocated in one sampling interval, given the live heap size.
-func gcPercent(allocated, live uint64) int {
+func gcPercent(allocated, live uint64, uptime time.Duration) int {
+	if uptime < gcStartup {
+		allocated = min(allocated, live*gcPercentStart/100)
+	}
 	return int(min(max(100*max(allocated, minGCHeadroom)/max(live, 1), gcPercentIdle), gcPercentBusy))
 }

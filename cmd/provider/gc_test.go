@@ -14,8 +14,11 @@ func TestGCPercent(t *testing.T) {
 		"Busy":  {allocated: 700 << 20, live: 500 << 20, want: gcPercentBusy},
 		"Start": {allocated: 10 << 20, live: 0, want: gcPercentBusy},
 	} {
-		if got := gcPercent(tc.allocated, tc.live); got != tc.want {
+		if got := gcPercent(tc.allocated, tc.live, gcStartup); got != tc.want {
 			t.Errorf("%s: %d %%, want %d %%", name, got, tc.want)
 		}
+	}
+	if got := gcPercent(700<<20, 500<<20, 0); got != gcPercentStart {
+		t.Errorf("at startup: %d %%, want %d %%", got, gcPercentStart)
 	}
 }

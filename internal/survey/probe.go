@@ -3,7 +3,6 @@ package survey
 import (
 	"context"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -21,7 +20,8 @@ type probe struct {
 	// views and addresses describe the same control planes.
 	views     []facts.View
 	addresses []string
-	// runs selects the control plane that is asked for the member list.
+	// runs selects the control plane that is queried. The leader, the members and the alarms are the same on all of them, and the watch
+	// of each one reports its own health.
 	runs atomic.Uint64
 }
 
@@ -47,22 +47,16 @@ func (c *Cache) Probe(cluster types.NamespacedName, f facts.Cluster) func(contex
 func (p *probe) isUnchanged(ctx context.Context, a Access) bool {
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
-	var changed atomic.Bool
-	var api sync.WaitGroup
-	api.Go(func() { changed.Store(!servesNodes(ctx, a)) })
-	lister := int(p.runs.Add(1) % uint64(len(p.views))) //nolint:gosec // The remainder is small.
-	same := hasMembers(ctx, a.Machine(p.addresses[lister]), p.views[lister])
-	for i, v := range p.views {
-		same = same && hasStatus(ctx, a.Machine(p.addresses[i]), v)
-	}
-	api.Wait()
-	return same && !changed.Load()
+	i := p.runs.Add(1) % uint64(len(p.views))
+	m := a.Machine(p.addresses[i])
+	return hasStatus(ctx, m, p.views[i]) && hasMembers(ctx, m, p.views[i]) && servesNodes(ctx, a)
 }
 
+// servesNodes asks for a name that no Node can have, because decoding a Node would be most of the cost of a probe.
 func servesNodes(ctx context.Context, a Access) bool {
 	kube, err := a.Kubernetes()
 	if err == nil {
-		_, err = kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{Limit: 1})
+		_, err = kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{FieldSelector: metav1.ObjectNameField + "=-"})
 	}
 	return err == nil
 }

@@ -43,12 +43,14 @@ func TestProbe(t *testing.T) {
 			}
 			probe := s.Cache().Probe(home, f)
 			tc.change(o.configured["addr-cp-2"], kube)
-			for range 2 {
+			unchanged := true
+			for range f.Etcd.Views {
+				unchanged = probe(t.Context()) && unchanged
 				clk.SetTime(clk.Now().Add(evictAfter))
 				s.cache.entries.evictUnused(clk.Now())
-				if got := probe(t.Context()); got != tc.unchanged {
-					t.Fatalf("the probe returned %t, want %t", got, tc.unchanged)
-				}
+			}
+			if unchanged != tc.unchanged {
+				t.Errorf("the probes of all control planes returned %t, want %t", unchanged, tc.unchanged)
 			}
 			if kept := s.cache.entries.slotFor(home).get().responses != nil; kept != tc.unchanged {
 				t.Errorf("the cache entry was kept: %t, want %t", kept, tc.unchanged)

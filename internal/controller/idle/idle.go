@@ -1,12 +1,12 @@
 // Package idle replaces the polls of an idle cluster and its control planes with one cheap probe. It must never be the source of a
 // decision or a status: it only selects when the controllers reconcile.
 //
-// A poll reconciles four objects, which costs about thirty times as much as the probe. It is skipped only while its result cannot differ:
+// A poll reconciles four objects, which costs about thirty times as much as the probe. These rules replace it:
 //
-//   - Watches report changes of the objects, their Secrets, the machines and the Nodes.
+//   - Watches report changes of the objects, the Secrets that the provider writes, the machines and the Nodes.
 //   - The probe covers the state that cannot be watched, once per poll interval.
 //   - Each reconcile of the cluster is followed by one poll of its control planes, whose status depends on the whole cluster.
-//   - The cluster is still reconciled after Factor intervals.
+//   - The cluster is still reconciled after Factor intervals, which covers the Secrets that users provide.
 package idle
 
 import (
@@ -151,7 +151,7 @@ func (p *Poller) run(ctx context.Context) {
 	}
 }
 
-// takeBatch returns the clusters of a batch. It forgets those that are no longer idle: their control planes poll by themselves again.
+// takeBatch returns the clusters of a batch. It forgets those that are no longer idle: their control planes resume their own polls.
 func (p *Poller) takeBatch(batch uint32) map[types.NamespacedName]cluster {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -91,6 +91,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	}
 	c.Status.AtProvider.ClusterID, c.Status.AtProvider.BeganWith = p.bundle.ClusterID(), p.initialTalosVersion(c)
 
+	began := e.clock.Now()
 	f, approved, err := e.cachedFacts(ctx, c)
 	if err != nil {
 		return managed.ExternalObservation{}, err
@@ -121,7 +122,9 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	if e.todo, err = e.nextTask(ctx, c, f, p, d, lock); err != nil {
 		return managed.ExternalObservation{}, err
 	}
-	e.markIfIdle(ctx, c, f, lock)
+	if lock == nil && !f.TakenAt.Before(began) { // Older facts may lack the change that has triggered this reconcile.
+		e.markIfIdle(ctx, c, f)
+	}
 	return managed.ExternalObservation{ResourceExists: true, ResourceUpToDate: e.todo == nil}, nil
 }
 

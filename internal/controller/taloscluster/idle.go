@@ -12,18 +12,17 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/controller/idle"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 )
 
 // markIfIdle replaces the polls of the cluster with probes if it is healthy, up to date and has no work. Observe calls it last.
-func (e *external) markIfIdle(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster, lock *clusterlock.Info) {
+func (e *external) markIfIdle(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster) {
 	for _, t := range []xpv2.ConditionType{xpv2.TypeReady, v1alpha1.TypeEtcdHealthy, v1alpha1.TypeRolledOut} {
 		if c.GetCondition(t).Status != corev1.ConditionTrue {
 			return
 		}
 	}
-	if e.probeOf != nil && e.todo == nil && lock == nil && (e.nextSnapshot.IsZero() || e.nextSnapshot.After(e.clock.Now())) {
+	if e.probeOf != nil && e.todo == nil && (e.nextSnapshot.IsZero() || e.nextSnapshot.After(e.clock.Now())) {
 		idle.Mark(ctx, e.probeOf(name(c), f), e.nextSnapshot)
 	}
 }

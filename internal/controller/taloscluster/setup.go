@@ -60,9 +60,11 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosCluster{}, o.ForControllerRuntime())).
 		For(&v1alpha1.TalosCluster{}, builder.WithPredicates(wiring.NeedsReconcile())).
 		Watches(&v1alpha1.TalosMachine{}, ofMachines, builder.WithPredicates(ratelimit.SkipInitialList())).
-		Watches(&coordinationv1.Lease{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel), builder.WithPredicates(holderChanged())).
+		Watches(&coordinationv1.Lease{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel),
+			builder.WithPredicates(holderChanged(), ratelimit.SkipInitialList())).
 		// Watch only metadata, so that private keys are never cached.
-		WatchesMetadata(&corev1.Secret{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel)).
+		WatchesMetadata(&corev1.Secret{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel),
+			builder.WithPredicates(ratelimit.SkipInitialList())).
 		WatchesRawSource(d.Idle.Clusters()).
 		Complete(d.Idle.Wrap(o.Shard.Wrap(mgr.GetClient(), &v1alpha1.TalosCluster{}, requeue.Wrap(r, hints))))
 	if err != nil {
