@@ -125,9 +125,9 @@ compat: ## Check that programs and stored data of the released commits keep work
 	@CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout $(TEST_TIMEOUT) ./internal/test/releases -compat
 
 .PHONY: bench
-bench: build tools ## Measure resource usage and latency with up to 10,000 machines (two hours); SHORT=1 takes 5 minutes
+bench: build tools ## Measure resource usage and latency with up to 10,000 machines and 500 clusters (three hours); SHORT=1 takes 5 minutes
 	@bin/lab bench --sizes=$(BENCH_SIZES) $(if $(SHORT),--part=rest --settle=30s --window=1m) $(BENCH_FLAGS)
-	@$(if $(SHORT),,bin/lab e2e --part=times)
+	@$(if $(SHORT)$(filter --part%,$(BENCH_FLAGS)),,bin/lab e2e --part=times)
 
 .PHONY: soak
 soak: build tools ## Run random requests and faults for MINUTES, starting at SEED (0 is random); prints the seed and minimizes failures
