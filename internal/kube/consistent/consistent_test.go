@@ -218,6 +218,23 @@ func TestReadsMatchAPIServer(t *testing.T) {
 	}
 }
 
+func TestSmallNamespaceIsListedOnItsOwn(t *testing.T) {
+	own, foreign := machine("w-1", "uid-1"), machine("w-2", "uid-2")
+	foreign.SetNamespace("other")
+	cached := newAPI(t, interceptor.Funcs{}, foreign) // It has not seen the machine yet.
+	onlyNamespace := func(ctx context.Context, c client.WithWatch, l client.ObjectList, opts ...client.ListOption) error {
+		if (&client.ListOptions{}).ApplyOptions(opts).Namespace == "" {
+			return errors.New("all namespaces were listed")
+		}
+		return c.List(ctx, l, opts...)
+	}
+	r := newReader(newAPI(t, interceptor.Funcs{List: onlyNamespace}, own, foreign), func(context.Context) client.Reader { return cached })
+	got := &v1alpha1.TalosMachineList{}
+	if err := r.List(t.Context(), got, client.InNamespace(own.GetNamespace())); err != nil || len(got.Items) != 1 {
+		t.Errorf("%v; got %d machines, want 1", err, len(got.Items))
+	}
+}
+
 // TestCacheRunsAhead: thousands of versions take seconds to list, and the cache hears of dozens of writes meanwhile.
 func TestCacheRunsAhead(t *testing.T) {
 	var all []client.Object

@@ -73,7 +73,7 @@ func (q *queue) scheduleDue() {
 		to := lane{group: group{namespace: r.Namespace, cluster: r.Name}, priority: priority}
 		switch o := q.object(r).(type) {
 		case *v1alpha1.TalosMachine:
-			to.cluster = cmp.Or(o.ClusterName(), r.Name)
+			to.cluster = cmp.Or(o.ClusterName(), "no cluster")
 		case *v1alpha1.TalosOperation:
 			to.cluster = o.Spec.ClusterRef.Name
 		}

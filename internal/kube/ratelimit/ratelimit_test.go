@@ -65,6 +65,7 @@ func (f *fleet) start(ctx context.Context, p *Limiter) priorityqueue.PriorityQue
 	for _, name := range f.names {
 		(&handler.EnqueueRequestForObject{}).Create(ctx, event.CreateEvent{Object: f.machines[name], IsInInitialList: true}, q)
 	}
+	synctest.Wait()
 	return q.(priorityqueue.PriorityQueue[reconcile.Request])
 }
 
