@@ -10,9 +10,12 @@ import (
 
 func TestClaimObservedNamesOnlyTheComposedGeneration(t *testing.T) {
 	c := newCore(t)
-	if err := c.declare("", true); err != nil {
+	c.setClass()
+	if err := c.declare("classes 1 1", true); err != nil {
 		t.Fatal(err)
 	}
+	unstructured.RemoveNestedField(c.xr.Object, "spec", "versions") // The cluster or the class then provides them.
+	c.converge()
 	claim := c.xr.DeepCopy()
 	claim.SetKind(topology.KindClaim)
 	claim.SetNamespace("default")

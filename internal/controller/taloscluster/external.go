@@ -19,6 +19,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/controller/idle"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/bootstrap"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -122,8 +123,8 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	if e.todo, err = e.nextTask(ctx, c, f, p, d, lock); err != nil {
 		return managed.ExternalObservation{}, err
 	}
-	if lock == nil && !f.TakenAt.Before(began) { // Older facts may lack the change that has triggered this reconcile.
-		e.markIfIdle(ctx, c, f)
+	if e.isIdle(c, lock, began, f.TakenAt) {
+		idle.Mark(ctx, e.probeOf(name(c), f), e.nextSnapshot)
 	}
 	return managed.ExternalObservation{ResourceExists: true, ResourceUpToDate: e.todo == nil}, nil
 }

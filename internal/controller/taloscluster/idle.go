@@ -3,6 +3,7 @@ package taloscluster
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
@@ -10,21 +11,20 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/controller/idle"
-	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 )
 
-// markIfIdle replaces the polls of the cluster with probes if it is healthy, up to date and has no work. Observe calls it last.
-func (e *external) markIfIdle(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster) {
+// isIdle reports whether a cluster is healthy, up to date and has no work. Observe calls it last. The facts must have been taken after
+// the observation began, because older ones may lack the change that has triggered it.
+func (e *external) isIdle(c *v1alpha1.TalosCluster, lock *clusterlock.Info, began, takenAt time.Time) bool {
 	for _, t := range []xpv2.ConditionType{xpv2.TypeReady, v1alpha1.TypeEtcdHealthy, v1alpha1.TypeRolledOut} {
 		if c.GetCondition(t).Status != corev1.ConditionTrue {
-			return
+			return false
 		}
 	}
-	if e.probeOf != nil && e.todo == nil && (e.nextSnapshot.IsZero() || e.nextSnapshot.After(e.clock.Now())) {
-		idle.Mark(ctx, e.probeOf(name(c), f), e.nextSnapshot)
-	}
+	return e.probeOf != nil && e.todo == nil && lock == nil && !takenAt.Before(began) &&
+		(e.nextSnapshot.IsZero() || e.nextSnapshot.After(began))
 }
 
 // labelTask returns a task that adds the cluster label to the connection Secret, or nil. Only Secrets with that label are watched, and

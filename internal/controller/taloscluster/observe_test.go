@@ -39,7 +39,12 @@ func connectionSecret(t *testing.T) *corev1.Secret {
 	t.Helper()
 	details, _ := issued(t, 0, testNow)
 	s := resource.LocalConnectionSecretFor(newCluster(), v1alpha1.TalosClusterGroupVersionKind)
-	s.Data = details
+	s.Data, s.Labels = details, map[string]string{v1alpha1.LabelCluster: testCluster}
+	return s
+}
+
+func unlabeled(s *corev1.Secret) *corev1.Secret {
+	s.Labels = nil
 	return s
 }
 
@@ -75,6 +80,13 @@ func TestObserve(t *testing.T) {
 			cluster: newCluster(named),
 			objs:    []client.Object{pkiSecret(ours), connectionSecret(t)},
 			exists:  true, upToDate: true,
+		},
+		"Unwatched": {
+			reason:  "The connection Secret gets the cluster label, so that its deletion is noticed without a poll.",
+			cluster: newCluster(named),
+			objs:    []client.Object{pkiSecret(ours), unlabeled(connectionSecret(t))},
+			exists:  true,
+			writes:  []string{"patch *v1.Secret/prod-connection"},
 		},
 		"BeganUnknown": {
 			reason:  "What an imported cluster began with is written down when its machines tell, or an upgrade would change them.",

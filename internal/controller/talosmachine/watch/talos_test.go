@@ -163,6 +163,11 @@ func TestIdlePollInterval(t *testing.T) {
 				t.Errorf("%s: it is looked at again after %s", name, got)
 			}
 		}
+		w.isProbed = func(types.NamespacedName) bool { return true }
+		plane := rests(func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Role = v1alpha1.RoleControlPlane })
+		if got := w.PollInterval(plane, time.Minute); got <= idle.Factor*time.Minute {
+			t.Errorf("a control plane of an idle cluster is polled after %s, before its cluster", got)
+		}
 		waits := rests(func(m *v1alpha1.TalosMachine) {
 			m.SetConditions(xpv2.Condition{Type: v1alpha1.TypeConfigApplied, Status: corev1.ConditionFalse, Reason: reasons.WaitingForTurn})
 		})
