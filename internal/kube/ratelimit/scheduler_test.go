@@ -38,8 +38,8 @@ func TestBlockedReconcilesLeaveWorkersForOthers(t *testing.T) {
 		{"retries in another namespace", "b", 100, 5, lowPriority, 100},
 		{"changes in a busy namespace", "a", 100, 5, 0, 120},
 		{"removals in a busy namespace", "a", 100, 5, highPriority, 30},
-		{"changes in a third namespace", "c", 100, 5, 0, 50},
-		{"removals in a fourth namespace", "d", 100, 5, highPriority, 50},
+		{"changes in a third namespace", "c", 100, 5, 0, 80},
+		{"removals in a fourth namespace", "d", 100, 5, highPriority, 20},
 	} {
 		s.addMachines(step.namespace, step.clusters, step.machines, step.priority)
 		if got := len(s.startAll()); got != step.want {
