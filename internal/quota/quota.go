@@ -30,14 +30,14 @@ func New(total, perTenant int64) *Pool {
 	return &Pool{total: semaphore.NewWeighted(total), perTenant: perTenant, tenants: map[string]*tenant{}}
 }
 
-// Acquire waits for n units, and returns the function that releases them. It returns false if the context ends first. A request for more
+// Reserve waits for n units, and returns the function that releases them. It returns false if the context ends first. A request for more
 // than the share of a tenant takes that share.
-func (p *Pool) Acquire(ctx context.Context, name string, n int64) (release func(), ok bool) {
+func (p *Pool) Reserve(ctx context.Context, name string, n int64) (release func(), ok bool) {
 	return p.take(name, n, func(s *semaphore.Weighted, n int64) bool { return s.Acquire(ctx, n) == nil })
 }
 
-// TryAcquire is like Acquire, but does not wait.
-func (p *Pool) TryAcquire(name string, n int64) (release func(), ok bool) {
+// TryReserve is like Reserve, but does not wait.
+func (p *Pool) TryReserve(name string, n int64) (release func(), ok bool) {
 	return p.take(name, n, (*semaphore.Weighted).TryAcquire)
 }
 

@@ -10,7 +10,7 @@ import (
 func TestLimits(t *testing.T) {
 	p, started := New(8, 2), ""
 	for _, tenant := range "aaabbbcccddde" {
-		if _, ok := p.TryAcquire(string(tenant), 1); ok {
+		if _, ok := p.TryReserve(string(tenant), 1); ok {
 			started += string(tenant)
 		}
 	}
@@ -24,7 +24,7 @@ func TestBacklogDoesNotPrecedeOtherTenants(t *testing.T) {
 		p, order := New(4, 4), make(chan rune, 5)
 		for _, tenant := range "aaaab" {
 			go func() {
-				release, _ := p.Acquire(t.Context(), string(tenant), 100)
+				release, _ := p.Reserve(t.Context(), string(tenant), 100)
 				<-time.After(time.Second)
 				release()
 				order <- tenant
@@ -41,16 +41,16 @@ func TestBacklogDoesNotPrecedeOtherTenants(t *testing.T) {
 func TestFailedRequestHoldsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := New(2, 2)
-		release, _ := p.TryAcquire("a", 2)
-		go p.Acquire(t.Context(), "b", 0) // It keeps the share of the tenant in the pool.
+		release, _ := p.TryReserve("a", 2)
+		go p.Reserve(t.Context(), "b", 0) // It keeps the share of the tenant in the pool.
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, ok := p.Acquire(ctx, "b", 2); ok {
+		if _, ok := p.Reserve(ctx, "b", 2); ok {
 			t.Fatal("the request exceeded the total")
 		}
 		release()
-		if _, ok := p.TryAcquire("b", 2); !ok {
+		if _, ok := p.TryReserve("b", 2); !ok {
 			t.Error("the failed request has kept a part of the pool")
 		}
 	})

@@ -82,7 +82,7 @@ func checkedResource(a ObjectSource, kube kubernetes.Interface, c v1alpha1.Rollo
 
 // evaluateInTurn waits until the namespace may run a check, and evaluates it.
 func evaluateInTurn(ctx context.Context, namespace string, objects dynamic.ResourceInterface, c v1alpha1.RolloutCheck) (string, error) {
-	release, ok := runningChecks.Acquire(ctx, namespace, 1)
+	release, ok := runningChecks.Reserve(ctx, namespace, 1)
 	if !ok {
 		return "", errors.New("other rollout checks use the capacity of the namespace or of the provider")
 	}

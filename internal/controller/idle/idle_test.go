@@ -68,7 +68,7 @@ func TestIdleClusterIsOnlyProbed(t *testing.T) {
 		changed.Store(true)
 		c.expect(t, poll, 1, 0)
 
-		// The control planes of a cluster that is no longer idle are polled once, and then poll by themselves.
+		// The control planes of a cluster that is no longer idle are polled once, and then resume their own polls.
 		if after := c.reconcile(t, prod, mark{}, poll, nil); after != poll || c.poller.Covers(prod) {
 			t.Errorf("the next poll of a cluster that is not idle is due after %s", after)
 		}

@@ -94,7 +94,7 @@ func clusterOfMachine(_ context.Context, o client.Object) []reconcile.Request {
 }
 
 // machineCount returns a function that reads the number of machines from the status of a cluster.
-func machineCount(cached client.Reader) func(context.Context, reconcile.Request) int {
+func machineCount(cached client.Client) func(context.Context, reconcile.Request) int {
 	return func(ctx context.Context, r reconcile.Request) int {
 		c := &v1alpha1.TalosCluster{}
 		if cached.Get(ctx, r.NamespacedName, c, client.UnsafeDisableDeepCopy) != nil || c.Status.AtProvider.Rollout == nil {

@@ -88,11 +88,11 @@ func (r *reservation) acquire(ctx context.Context, cost machineconfig.Cost, wait
 		tenant += "/lock" // A change in progress must not wait behind all other machines of the namespace.
 	}
 	if wait == 0 {
-		r.release, ok = cost.Pool().TryAcquire(tenant, int64(cost))
+		r.release, ok = cost.Pool().TryReserve(tenant, int64(cost))
 	} else {
 		ctx, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
-		r.release, ok = cost.Pool().Acquire(ctx, tenant, int64(cost))
+		r.release, ok = cost.Pool().Reserve(ctx, tenant, int64(cost))
 	}
 	if ok {
 		r.held = cost
