@@ -187,8 +187,8 @@ func (e *external) backgroundTask(ctx context.Context, c *v1alpha1.TalosCluster,
 	if limited != nil {
 		return limited, nil
 	}
-	if t, err := e.pkiErrorTask(ctx, c, p); t != nil || err != nil {
-		return t, err
+	if t := e.pkiErrorTask(ctx, c, p); t != nil {
+		return t, nil
 	}
 	return e.labelTask(), nil
 }
@@ -259,17 +259,17 @@ func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster
 
 // pkiErrorTask returns a task that only reports a problem with the PKI Secret or its import source. It has the lowest priority, because
 // such a problem must not block other tasks.
-func (e *external) pkiErrorTask(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) (task, error) {
+func (e *external) pkiErrorTask(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) task {
 	err := p.checkNotDeleted()
 	if err == nil {
 		err = e.pkiStore.checkSource(ctx, c, p)
 	}
 	if err == nil {
-		return nil, nil
+		return nil
 	}
 	return func(context.Context, *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 		return managed.ExternalUpdate{}, err
-	}, nil
+	}
 }
 
 // Create generates or imports the PKI. This happens once in the lifetime of a cluster.

@@ -83,7 +83,8 @@ func reserve(ctx context.Context, in machineconfig.Input) error {
 }
 
 func (r *reservation) acquire(ctx context.Context, cost machineconfig.Cost, wait time.Duration) {
-	tenant, ok := r.namespace, false
+	var ok bool
+	tenant := r.namespace
 	if r.holdsLock {
 		tenant += "/lock" // A change in progress must not wait behind all other machines of the namespace.
 	}

@@ -30,7 +30,7 @@ type look struct {
 	worker     bool
 }
 
-// eyes watch all TalosMachines, whose names must be unique across namespaces: to list thousands of them repeatedly would keep both cores busy.
+// eyes watch all TalosMachines, whose names must be unique across namespaces. Repeated lists would keep both cores busy.
 type eyes struct {
 	mu       sync.Mutex
 	machines map[string]look
