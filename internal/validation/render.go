@@ -103,7 +103,7 @@ func (j *Validator) renderAs(
 		// Admission has its own queue, so that the correction of a patch does not wait for all machines of the namespace.
 		release, ok := cost.Pool().Reserve(ctx, m.GetNamespace()+"/admission", int64(cost))
 		if !ok {
-			return renderResult{err: fmt.Errorf("other large configurations use the memory of the provider; try again: %w", ctx.Err())}
+			return renderResult{err: fmt.Errorf("cannot reserve memory for the configuration: %w", ctx.Err())}
 		}
 		defer release()
 	}

@@ -131,6 +131,8 @@ type world struct {
 	terminating bool // the namespace is being deleted: nothing can be created in it
 	// topology that Crossplane composes, if there is one: what it refers to, its Usages, and what the function told last.
 	topology *topologyv1.TalosTopology
+	// claim is supplied as the claim of the topology, unless it is nil.
+	claim *topologyv1.TalosTopology
 	// inventory that the topology takes machines from; nil if there is none.
 	inventory *v1alpha1.TalosInventory
 	// vms are the VMs that the topology has composed, by resource name. New VMs report no address while stallsVMs is true.

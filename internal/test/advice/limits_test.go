@@ -3,6 +3,7 @@ package advice
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -17,6 +18,7 @@ import (
 
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // submitPool asks the webhook about a topology with 500 workers that share one patch.
@@ -55,7 +57,31 @@ func (w *world) serveS3(code string) string {
 	return server.URL
 }
 
+// memoryStory occupies the pool for large configurations, which all worlds share. No other story may use such a configuration.
+func memoryStory() story {
+	var release func()
+	return story{
+		name: "NoMemory",
+		begin: func(w *world) {
+			w.grown(1, "cp-1", "w-1")
+			copies := "[" + strings.Repeat(`{"op":"copy","from":"/version","path":"/version"},`, 7) +
+				`{"op":"add","path":"/machine/sysctls","value":{"vm.swappiness":"7"}}]`
+			w.editMachine("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{{Inline: copies}} })
+			const largest = machineconfig.Cost(math.MaxInt64)
+			release, _ = largest.Pool().Reserve(w.t.Context(), "other", int64(largest))
+		},
+		told: condition("w-1", v1alpha1.TypeConfigApplied), ends: applied("w-1"),
+		ways: []follow{{words: "Resumes automatically", do: func(w *world, _ string) {
+			defer release()
+			if compared := w.machine("w-1").Status.AtProvider.Config.ClusterGeneration; compared != 0 {
+				w.t.Errorf("a machine that waits for memory counts as compared with generation %d", compared)
+			}
+		}}},
+	}
+}
+
 var limitStories = []story{
+	memoryStory(),
 	{
 		name: "TopologyTooLarge",
 		begin: func(w *world) {

@@ -36,6 +36,9 @@ func (w *world) compose() {
 	}
 	w.stocked(req.RequiredResources)
 	w.observeClasses(req)
+	if w.claim != nil {
+		req.RequiredResources["claim"] = &fnv1.Resources{Items: []*fnv1.Resource{w.resource(w.claim)}}
+	}
 	machines := &v1alpha1.TalosMachineList{}
 	w.must(w.List(w.t.Context(), machines))
 	objects := []client.Object{}
@@ -288,6 +291,18 @@ var topologyStories = []story{
 			w.lost(w.machine(cluster + "-cp-1")) // The garbage collector deletes the machines of the earlier topology.
 			w.lost(w.machine(cluster + "-w-1"))
 		}}},
+	},
+	{
+		name: "EditedComposite",
+		begin: func(w *world) {
+			composing(1, func(*topologyv1.TalosTopologySpec) {}, "cp-1")(w)
+			claim := *w.topology
+			claim.Generation, w.claim = 3, &claim
+			w.removals("w-9")
+		},
+		told: saysOf(topologyv1.TypeClaimObserved),
+		ends: func(w *world) bool { return saysOf(topologyv1.TypeClaimObserved)(w) == "Generation 3" },
+		ways: []follow{{words: "undo any direct edit of the composite", do: func(w *world, _ string) { w.removals() }}},
 	},
 	{
 		name:  "Removed",
