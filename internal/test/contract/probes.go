@@ -90,7 +90,14 @@ var machineProbes = []probe{
 	read("Volumes", (*talos.Client).Volumes, describeVolumes),
 	read("InstallerRuns", (*talos.Client).InstallerRuns, unchanged),
 	{name: "Watch", run: probeWatch},
-	read("EtcdService", (*talos.Client).EtcdService, unchanged),
+	read("EtcdService", (*talos.Client).EtcdService, func(s talos.Service) any {
+		described := fmt.Sprintf("{State:%s Says:%s}", s.State, s.Says)
+		// The recording holds the result of the health check in Says, so the flag appears only if it disagrees.
+		if s.Unhealthy != strings.HasPrefix(s.Says, "Health check failed") {
+			described += fmt.Sprintf(" Unhealthy:%t", s.Unhealthy)
+		}
+		return described
+	}),
 	read("HasEtcdData", (*talos.Client).HasEtcdData, unchanged),
 	download("EtcdDatabase", (*talos.Client).EtcdDatabase),
 }
