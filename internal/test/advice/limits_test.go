@@ -66,7 +66,9 @@ func memoryStory() story {
 			w.grown(1, "cp-1", "w-1")
 			copies := "[" + strings.Repeat(`{"op":"copy","from":"/version","path":"/version"},`, 7) +
 				`{"op":"add","path":"/machine/sysctls","value":{"vm.swappiness":"7"}}]`
-			w.editMachine("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{{Inline: copies}} })
+			w.editMachine("w-1", func(m *v1alpha1.TalosMachine) {
+				m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{{Inline: copies}}
+			})
 			const largest = machineconfig.Cost(math.MaxInt64)
 			release, _ = largest.Pool().Reserve(w.t.Context(), "other", int64(largest))
 		},
