@@ -51,7 +51,7 @@ const (
 	Tenants = "tenants"
 )
 
-// Parts are all that is measured, in its order. A rollout may go on for longer than it is watched, so it is last in its lab.
+// Parts returns the parts of the benchmark in the order in which they run. A rollout can outlast its measurement, so it is last in its lab.
 func Parts() []string { return append(largeClusterParts(), Fleet, Tenants) }
 
 func largeClusterParts() []string {

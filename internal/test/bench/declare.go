@@ -33,7 +33,7 @@ const (
 	batch, declarers = 500, 8
 )
 
-// A cluster is declared with its control planes, which come up as blank machines do.
+// A cluster is declared with its control planes, which start in maintenance mode.
 type cluster struct {
 	name, endpoint string
 	labels         map[string]string
@@ -76,13 +76,13 @@ func (b *bench) found(ctx context.Context, is cluster) error {
 	return nil
 }
 
-// grow declares workers until there are n machines, and waits until all are ready. The first ones come up as blank machines do. The
-// others run already, like those of a cluster that is adopted: thousands would take hours to come up. It returns how long it took to
-// declare each of those.
+// grow declares workers until there are n machines, and waits until all are ready. The first workers are installed from maintenance
+// mode. The others are already running, as in an adopted cluster, because thousands of installs would take hours. It returns the time to
+// declare each running worker.
 func (b *bench) grow(ctx context.Context, n int) (declaring time.Duration, err error) {
 	for controlPlanes+len(b.workers) < min(n, b.o.blank()) {
 		b.last++
-		w, err := b.declareBlank(ctx, clusterName, fmt.Sprintf("worker-%d", b.last), v1alpha1.RoleWorker)
+		w, err := b.declareUnused(ctx, clusterName, fmt.Sprintf("worker-%d", b.last), v1alpha1.RoleWorker)
 		if err != nil {
 			return 0, err
 		}
@@ -126,13 +126,13 @@ func (b *bench) adopt(
 
 // declareControlPlane declares a machine whose calls are counted apart: it is asked for the whole cluster as well.
 func (b *bench) declareControlPlane(ctx context.Context, cluster, name string) error {
-	m, err := b.declareBlank(ctx, cluster, name, v1alpha1.RoleControlPlane)
+	m, err := b.declareUnused(ctx, cluster, name, v1alpha1.RoleControlPlane)
 	b.planes[m.simulated] = name
 	return err
 }
 
-// declareBlank declares a machine at the next address where a blank one is.
-func (b *bench) declareBlank(ctx context.Context, cluster, name string, role v1alpha1.MachineRole) (worker, error) {
+// declareUnused declares a TalosMachine for the next unused machine, which is in maintenance mode.
+func (b *bench) declareUnused(ctx context.Context, cluster, name string, role v1alpha1.MachineRole) (worker, error) {
 	if len(b.blank) == 0 {
 		return worker{}, fmt.Errorf("no unused machine is left for %q", name)
 	}

@@ -100,7 +100,7 @@ func (b *bench) share(ctx context.Context, there int, name, endpoint string) (s 
 	if err != nil {
 		return s, err
 	}
-	first, err := b.declareBlank(ctx, name, name+"-1", v1alpha1.RoleWorker)
+	first, err := b.declareUnused(ctx, name, name+"-1", v1alpha1.RoleWorker)
 	if err != nil {
 		return s, err
 	}

@@ -138,7 +138,7 @@ func (t *tenants) addTenant(ctx context.Context, name string, host int, store st
 		}),
 	}
 	for i := range workers {
-		_, err := t.declareBlank(ctx, name, fmt.Sprintf("%s-worker-%d", name, i+1), v1alpha1.RoleWorker)
+		_, err := t.declareUnused(ctx, name, fmt.Sprintf("%s-worker-%d", name, i+1), v1alpha1.RoleWorker)
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
