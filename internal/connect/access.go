@@ -138,7 +138,7 @@ func (a *Access) openKubernetes(cluster *v1alpha1.TalosCluster, now time.Time) e
 	// Setting a proxy function keeps the transport out of client-go's cache, which retains one transport per certificate indefinitely. This
 	// transport is garbage collected with the Access.
 	cfg.Proxy = http.ProxyFromEnvironment
-	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return restrictedTransport{next} })
+	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return limitResponses(restrictedTransport{next}) })
 	shared, err := rest.HTTPClientFor(cfg)
 	if err != nil {
 		return err

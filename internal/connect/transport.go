@@ -1,7 +1,6 @@
 package connect
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"net/http"
@@ -22,13 +21,6 @@ var (
 	errClosed   = errors.New("the endpoint closed the connection, as a load balancer does while it has no healthy Kubernetes API server")
 )
 
-type responseLimitKey struct{}
-
-// WithResponseLimit returns a context in which a larger response of a workload cluster fails with an *http.MaxBytesError.
-func WithResponseLimit(ctx context.Context, bytes int64) context.Context {
-	return context.WithValue(ctx, responseLimitKey{}, bytes)
-}
-
 // RoundTrip implements http.RoundTripper.
 func (d restrictedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	res, err := d.send(r)
@@ -40,9 +32,6 @@ func (d restrictedTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 	case res.StatusCode >= 300 && res.StatusCode < 400 && res.Header.Get("Location") != "":
 		_ = res.Body.Close() // The body is discarded.
 		return nil, errRedirect
-	}
-	if limit, ok := r.Context().Value(responseLimitKey{}).(int64); ok {
-		res.Body = http.MaxBytesReader(nil, res.Body, limit)
 	}
 	return res, nil
 }

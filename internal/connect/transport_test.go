@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"context"
 	"crypto/x509"
 	"errors"
 	"io"
@@ -106,12 +107,18 @@ func TestResponseLimit(t *testing.T) {
 		_, _ = w.Write([]byte(list))
 	}))
 	defer server.Close()
-	objects := dynamic.NewForConfigOrDie(&rest.Config{Host: server.URL, Transport: restrictedTransport{server.Client().Transport}})
+	read := func(ctx context.Context, limit int) error {
+		objects := dynamic.NewForConfigOrDie(&rest.Config{Host: server.URL, Transport: limitedTransport{server.Client().Transport, int64(limit)}})
+		_, err := objects.Resource(corev1.SchemeGroupVersion.WithResource("configmaps")).List(ctx, metav1.ListOptions{})
+		return err
+	}
 	for limit, isRefused := range map[int]bool{len(list): false, len(list) - 1: true} {
-		_, err := objects.Resource(corev1.SchemeGroupVersion.WithResource("configmaps")).
-			List(WithResponseLimit(t.Context(), int64(limit)), metav1.ListOptions{})
+		err := read(WithResponseLimit(t.Context(), int64(limit)), len(list))
 		if errors.As(err, new(*http.MaxBytesError)) != isRefused || (err != nil) != isRefused {
-			t.Errorf("limit %d: got %v", limit, err)
+			t.Errorf("limit %d in the context: got %v", limit, err)
+		}
+		if err := read(t.Context(), limit); (err != nil) != isRefused || (isRefused && !strings.Contains(err.Error(), "memory limit")) {
+			t.Errorf("default limit %d: got %v", limit, err)
 		}
 	}
 }
