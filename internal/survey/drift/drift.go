@@ -122,6 +122,9 @@ func (d *Detector) Detect(ctx context.Context, in Input) (Result, error) {
 	if c.result.AwaitsMemory = errors.Is(err, ErrNoMemory); c.result.AwaitsMemory {
 		c.result.Config.Active, err = facts.Unknown[bool](err.Error()), nil
 	}
+	if !in.Locked && configure.Verdict(c.result.Config) == configure.InSync {
+		r.free() // The rest of the reconcile processes no configuration.
+	}
 	return c.result, err
 }
 

@@ -47,6 +47,7 @@ func (s Subject) InstallDisk(config []byte) (*v1alpha1.InstallDiskObservation, e
 // ObserveFirstConfig returns the install disk and the warnings of the configuration that the machine would receive now. Both are nil if
 // that configuration is unknown.
 func (s Subject) ObserveFirstConfig(ctx context.Context) (disk *v1alpha1.InstallDiskObservation, warnings []string) {
+	defer reservationOf(ctx).freeIfSmall()
 	medium, _ := s.Live.TalosVersion.Get()
 	in, err := s.input(ctx, medium, nil)
 	if err != nil {

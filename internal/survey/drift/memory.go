@@ -67,7 +67,13 @@ func reserve(ctx context.Context, in machineconfig.Input) error {
 	if r.namespace == "" {
 		return nil
 	}
-	if r.needed = max(r.needed, in.Cost()); r.needed <= r.held {
+	r.needed = max(r.needed, in.Cost())
+	return r.renew(ctx)
+}
+
+// renew reserves the largest cost that the reconcile has requested, unless it holds that already.
+func (r *reservation) renew(ctx context.Context) error {
+	if r.needed <= r.held {
 		return nil
 	}
 	r.free() // Two reconciles that keep their shares could wait for each other.

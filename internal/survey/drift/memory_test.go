@@ -49,3 +49,27 @@ func TestLargeConfigurationsTakeTurns(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowMachineKeepsNoSmallReservation(t *testing.T) {
+	in := machineconfig.Input{Running: bytes.Repeat([]byte("key: value\n"), 20_000)}
+	isFree := func() bool {
+		release, ok := in.Cost().Pool().TryReserve("slow", int64(in.Cost()))
+		if ok {
+			release()
+		}
+		return ok
+	}
+	_, err := LimitMemory(reconcile.Func(func(ctx context.Context, _ reconcile.Request) (reconcile.Result, error) {
+		err := reserve(ctx, in)
+		reservationOf(ctx).freeIfSmall()
+		during := isFree()
+		err = errors.Join(err, reservationOf(ctx).renew(ctx))
+		if after := isFree(); !during || after {
+			t.Errorf("the memory is free during the request: %t, and after it: %t", during, after)
+		}
+		return reconcile.Result{}, err
+	})).Reconcile(t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: "slow"}})
+	if err != nil {
+		t.Error(err)
+	}
+}

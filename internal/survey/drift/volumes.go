@@ -28,10 +28,15 @@ func (c *comparison) readVolumes(ctx context.Context) error {
 	if configure.Verdict(*config) == configure.InSync && !verifiesKeys && !hasKeyFailure {
 		return nil
 	}
+	r := reservationOf(ctx)
+	r.freeIfSmall()
 	statuses, err := c.API.Volumes(ctx)
 	if err != nil {
 		config.Active = facts.Unknown[bool](err.Error())
-		return nil // An unknown fact blocks the change, and the condition reports the cause.
+		return r.renew(ctx) // An unknown fact blocks the change, and the condition reports the cause.
+	}
+	if err := r.renew(ctx); err != nil {
+		return err
 	}
 	running, err := machineconfig.Volumes(c.actual.Active)
 	if err != nil {
