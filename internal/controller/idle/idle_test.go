@@ -65,6 +65,9 @@ func TestIdleClusterIsOnlyProbed(t *testing.T) {
 			t.Errorf("the next poll is due after %s", after)
 		}
 		c.expect(t, 10*poll, 0, 1)
+		c.poller.Wake(prod)
+		c.poller.Wake(types.NamespacedName{Name: "busy"})
+		c.expect(t, 0, 1, 0)
 		changed.Store(true)
 		c.expect(t, poll, 1, 0)
 

@@ -21,7 +21,7 @@ func isInProgress(o client.Object) bool {
 	case *v1alpha1.TalosMachine:
 		return isMachineInProgress(o)
 	case *v1alpha1.TalosCluster:
-		return o.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue
+		return o.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue && !isUnreachable(o)
 	case *v1alpha1.TalosOperation:
 		return o.Status.FinishedAt == nil
 	}
@@ -31,8 +31,7 @@ func isInProgress(o client.Object) bool {
 // updatingReasons are the ConfigApplied reasons of a machine that is being updated.
 var updatingReasons = []xpv2.ConditionReason{reasons.Verifying, reasons.Rebooting, reasons.Upgrading}
 
-// isMachineInProgress reports whether a machine has work in progress. An unreachable machine is not urgent for that reason alone. Each of
-// its reconciles lasts until the connection times out, so a large outage would delay all other objects.
+// isMachineInProgress reports whether a machine has work in progress. An unreachable machine is not urgent for that reason alone.
 func isMachineInProgress(m *v1alpha1.TalosMachine) bool {
 	removal, err := m.RemovalRecord()
 	if err != nil || removal != nil && !removal.Completed {
@@ -48,6 +47,5 @@ func isMachineInProgress(m *v1alpha1.TalosMachine) bool {
 		slices.Contains(updatingReasons, m.GetCondition(v1alpha1.TypeConfigApplied).Reason) {
 		return true
 	}
-	return m.Spec.ForProvider.Approved && m.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue &&
-		m.GetCondition(v1alpha1.TypeReachable).Status != corev1.ConditionFalse
+	return m.Spec.ForProvider.Approved && m.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue && !isUnreachable(m)
 }

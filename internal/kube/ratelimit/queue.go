@@ -90,12 +90,6 @@ func (q *queue) object(r reconcile.Request) client.Object {
 	return o
 }
 
-// isUrgent reports whether an object has work in progress.
-func (q *queue) isUrgent(r reconcile.Request) bool {
-	o := q.object(r)
-	return o != nil && isInProgress(o)
-}
-
 // GetWithPriority first waits for the rate limit and then for a due object.
 func (q *queue) GetWithPriority() (reconcile.Request, int, bool) {
 	q.nextWorker <- struct{}{}
@@ -133,11 +127,13 @@ func (q *queue) AddWithOpts(o priorityqueue.AddOpts, requests ...reconcile.Reque
 		if o.RateLimited {
 			each.After = q.backoff.When(r)
 		}
-		switch {
-		case q.isUrgent(r):
+		switch object := q.object(r); {
+		case object != nil && isInProgress(object):
 			each.Priority = ptr.To(highPriority)
 		case each.After > maxShortDelay:
 			each.Priority = ptr.To(lowPriority)
+		case isUnreachable(object):
+			each.Priority = ptr.To(min(ptr.Deref(o.Priority, 0), unreachablePriority))
 		}
 		q.limiter.recordDue(q.name, r, each.After) // Record this first, because the reconcile may start immediately.
 		q.PriorityQueue.AddWithOpts(each, r)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -284,5 +285,37 @@ func TestCoalesce(t *testing.T) {
 				t.Errorf("with %d objects, 600 events in a minute took %d passes, want %d", objects, passes, want)
 			}
 		})
+	}
+}
+
+func TestUnreachableMachinesYieldToOtherChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := machines(4)
+		f.machines["m-00001"].SetConditions(xpv2.Unavailable(), xpv2.Condition{Type: v1alpha1.TypeReachable, Status: corev1.ConditionFalse})
+		q := f.start(t.Context(), New(clock.RealClock{}, poll, 0))
+		defer q.ShutDown()
+		(&handler.EnqueueRequestForObject{}).Generic(t.Context(), event.GenericEvent{Object: f.machines["m-00001"]}, q)
+		Disconnected().Generic(t.Context(), event.GenericEvent{Object: f.machines["m-00002"]}, q)
+		(&handler.EnqueueRequestForObject{}).Generic(t.Context(), event.GenericEvent{Object: f.machines["m-00003"]}, q)
+		synctest.Wait()
+		var got []string
+		for range f.names {
+			r, _ := q.Get()
+			got = append(got, r.Name)
+		}
+		if want := []string{"m-00003", "m-00001", "m-00002", "m-00000"}; !slices.Equal(got, want) {
+			t.Errorf("got the order %q, want %q", got, want)
+		}
+	})
+}
+
+func TestUnreachableClusterIsNotUrgent(t *testing.T) {
+	for reason, want := range map[xpv2.ConditionReason]bool{
+		reasons.Bootstrapping: true, reasons.QuorumLost: true, reasons.EtcdUnknown: false, reasons.APIUnavailable: false,
+	} {
+		c := &v1alpha1.TalosCluster{}
+		if c.SetConditions(xpv2.Condition{Type: xpv2.TypeReady, Status: corev1.ConditionFalse, Reason: reason}); isInProgress(c) != want {
+			t.Errorf("%s: got %t, want %t", reason, !want, want)
+		}
 	}
 }

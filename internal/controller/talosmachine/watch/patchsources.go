@@ -67,7 +67,7 @@ func (s *patchSources) checkSources(ctx context.Context) {
 			continue
 		}
 		for _, m := range machines {
-			s.machines.enqueue(ctx, m)
+			enqueue(ctx, s.machines.events, m)
 		}
 	}
 	s.versions = seen

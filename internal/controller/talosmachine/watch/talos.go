@@ -35,11 +35,12 @@ const (
 // machine starts its watch. This is only an optimization: a machine that cannot be watched is polled, and watched machines are polled
 // less often.
 type Machines struct {
-	events  chan event.GenericEvent
+	// events receives the machines whose state has changed, and broken those whose watch has ended.
+	events, broken chan event.GenericEvent
+
 	clock   clock.PassiveClock
 	backoff *flowcontrol.Backoff
-	// isProbed reports whether a cluster is idle, so that another source triggers the polls of its control planes.
-	isProbed func(cluster types.NamespacedName) bool
+	idle    IdleClusters
 
 	mu      sync.Mutex
 	base    context.Context //nolint:containedctx // This is the manager's context, which is set later by Start.
@@ -50,8 +51,16 @@ type Machines struct {
 	polled map[types.UID]bool
 }
 
+// IdleClusters is the part of idle.Poller that the watches use.
+type IdleClusters interface {
+	// Covers reports whether a cluster is idle, so that another source triggers the polls of its control planes.
+	Covers(cluster types.NamespacedName) bool
+	Wake(cluster types.NamespacedName)
+}
+
 type machineWatch struct {
 	cluster types.NamespacedName
+	role    v1alpha1.MachineRole
 	address string
 	stop    context.CancelFunc
 	started time.Time
@@ -62,12 +71,12 @@ type machineWatch struct {
 }
 
 // NewMachines returns a Machines that starts no watches until Start is called.
-func NewMachines(c clock.Clock) *Machines {
+func NewMachines(c clock.Clock, clusters IdleClusters) *Machines {
 	const jitter = 0.5 // A network outage ends many watches at once.
 	tries := flowcontrol.NewBackOffWithJitter(minWatchDuration, maxWatchBackoff, jitter)
 	tries.Clock = c
 	return &Machines{
-		events: make(chan event.GenericEvent), clock: c, backoff: tries, isProbed: func(types.NamespacedName) bool { return false },
+		events: make(chan event.GenericEvent), broken: make(chan event.GenericEvent), clock: c, backoff: tries, idle: clusters,
 		watches: map[types.UID]*machineWatch{}, counts: map[types.NamespacedName]int{}, polled: map[types.UID]bool{},
 	}
 }
@@ -101,7 +110,7 @@ func (w *Machines) PollInterval(mg resource.Managed, poll time.Duration) time.Du
 		isIdle := c.Status == corev1.ConditionTrue && !w.missesNode(m.GetUID())
 		switch {
 		case m.Spec.ForProvider.Role != v1alpha1.RoleWorker:
-			if isIdle && w.isProbed(clusterOf(m)) {
+			if isIdle && w.idle.Covers(clusterOf(m)) {
 				return 2 * idle.Factor * poll // The poll of the cluster comes earlier, and triggers that of its control planes.
 			}
 		case isIdle:
@@ -158,14 +167,15 @@ func (w *Machines) Ensure(mg *v1alpha1.TalosMachine, seen talos.StateDigest, wat
 	}
 	delete(w.polled, id)
 	ctx, stop := context.WithCancel(w.base)
-	is := &machineWatch{cluster: clusterOf(mg), address: address, stop: stop, started: now, last: seen}
+	is := &machineWatch{cluster: clusterOf(mg), role: mg.Spec.ForProvider.Role, address: address, stop: stop, started: now, last: seen}
 	w.watches[id] = is
 	w.counts[is.cluster]++
 	// Retain only the metadata that is needed to enqueue the machine.
 	ref := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: mg.GetNamespace(), Name: mg.GetName(), UID: id}}
 	notify := func(g talos.StateDigest) {
 		if w.updateState(is, g) {
-			w.enqueue(ctx, ref)
+			w.wakeCluster(is)
+			enqueue(ctx, w.events, ref)
 		}
 	}
 	base := w.base
@@ -185,7 +195,15 @@ func (w *Machines) handleWatchEnd(ctx, base context.Context, mg client.Object, i
 		w.forget(id)
 	}
 	w.mu.Unlock()
-	w.enqueue(base, mg)
+	w.wakeCluster(is)
+	enqueue(base, w.broken, mg)
+}
+
+// wakeCluster lets the status of a cluster show the failure of a control plane without waiting for the reconcile of that machine.
+func (w *Machines) wakeCluster(of *machineWatch) {
+	if of.role == v1alpha1.RoleControlPlane {
+		w.idle.Wake(of.cluster)
+	}
 }
 
 // updateState stores the state of a machine and reports whether it has changed.
@@ -197,9 +215,9 @@ func (w *Machines) updateState(is *machineWatch, g talos.StateDigest) bool {
 	return was != g
 }
 
-func (w *Machines) enqueue(ctx context.Context, mg client.Object) {
+func enqueue(ctx context.Context, to chan<- event.GenericEvent, mg client.Object) {
 	select {
-	case w.events <- event.GenericEvent{Object: mg}:
+	case to <- event.GenericEvent{Object: mg}:
 	case <-ctx.Done():
 	}
 }

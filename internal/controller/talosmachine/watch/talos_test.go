@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -59,7 +60,8 @@ func (m *watchedMachine) watch(ctx context.Context, address string, tell func(ta
 func watchOver(t *testing.T, test func(t *testing.T, w *Machines, m *watchedMachine, wakes func() int)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w, m := NewMachines(clock.RealClock{}), &watchedMachine{moves: make(chan talos.StateDigest), breaks: make(chan struct{})}
+		w := NewMachines(clock.RealClock{}, &idleClusters{})
+		m := &watchedMachine{moves: make(chan talos.StateDigest), breaks: make(chan struct{})}
 		ctx, stop := context.WithCancel(t.Context())
 		woken := 0
 		go func() { _ = w.Start(ctx) }()
@@ -67,6 +69,8 @@ func watchOver(t *testing.T, test func(t *testing.T, w *Machines, m *watchedMach
 			for {
 				select {
 				case <-w.events:
+					woken++
+				case <-w.broken:
 					woken++
 				case <-ctx.Done():
 					return
@@ -103,6 +107,29 @@ func TestMachineWatches(t *testing.T) {
 			t.Error("one that is gone is still watched, or was woken")
 		}
 	})
+}
+
+type idleClusters struct {
+	isIdle bool
+	woken  atomic.Int32
+}
+
+func (c *idleClusters) Covers(types.NamespacedName) bool { return c.isIdle }
+func (c *idleClusters) Wake(types.NamespacedName)        { c.woken.Add(1) }
+
+func TestOnlyControlPlanesWakeTheirCluster(t *testing.T) {
+	for role, want := range map[v1alpha1.MachineRole]int32{v1alpha1.RoleControlPlane: 2, v1alpha1.RoleWorker: 0} {
+		watchOver(t, func(t *testing.T, w *Machines, m *watchedMachine, wakes func() int) {
+			mg, clusters := workerAt("192.0.2.9"), &idleClusters{}
+			mg.Spec.ForProvider.Role, w.idle = role, clusters
+			w.Ensure(mg, 7, m.watch)
+			m.moves <- 8
+			m.breaks <- struct{}{}
+			if wakes(); clusters.woken.Load() != want {
+				t.Errorf("a change and a broken watch of a %s woke the cluster %d times, want %d", role, clusters.woken.Load(), want)
+			}
+		})
+	}
 }
 
 // TestBrokenWatches: a machine whose watch ends is looked at once and then watched again. One that never lets itself be watched is polled,
@@ -163,7 +190,7 @@ func TestIdlePollInterval(t *testing.T) {
 				t.Errorf("%s: it is looked at again after %s", name, got)
 			}
 		}
-		w.isProbed = func(types.NamespacedName) bool { return true }
+		w.idle = &idleClusters{isIdle: true}
 		plane := rests(func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Role = v1alpha1.RoleControlPlane })
 		if got := w.PollInterval(plane, time.Minute); got <= idle.Factor*time.Minute {
 			t.Errorf("a control plane of an idle cluster is polled after %s, before its cluster", got)
@@ -253,7 +280,7 @@ func TestWatcherOf(t *testing.T) {
 // TestPollInterval: a machine on its way is looked at soon, since a person watches, and those of a large fleet that are up are not
 // all asked at once.
 func TestPollInterval(t *testing.T) {
-	mg, PollInterval := workerAt("192.0.2.9"), NewMachines(clock.RealClock{}).PollInterval
+	mg, PollInterval := workerAt("192.0.2.9"), NewMachines(clock.RealClock{}, &idleClusters{}).PollInterval
 	for poll, want := range map[time.Duration]time.Duration{time.Hour: 15 * time.Second, time.Second: time.Second} {
 		if got := PollInterval(mg, poll); got != want {
 			t.Errorf("one that is not ready is looked at again after %s of %s, want %s", got, poll, want)

@@ -51,8 +51,7 @@ type Sources struct {
 
 // New returns Sources that find TalosMachines in a cached client.
 func New(cached client.Reader, indexer client.FieldIndexer, c clock.Clock, poller *idle.Poller) Sources {
-	f, machines := newFinder(cached, indexer), NewMachines(c)
-	machines.isProbed = poller.Covers
+	f, machines := newFinder(cached, indexer), NewMachines(c, poller)
 	return Sources{Machines: machines, Nodes: newNodeWatches(f), finder: f, idle: poller}
 }
 
@@ -83,7 +82,8 @@ func (s Sources) AddTo(b *builder.Builder, c Cache) *builder.Builder {
 		Watches(&coordinationv1.Lease{}, s.finder.lockWaitersHandler(), builder.WithPredicates(lockReleased())).
 		WatchesRawSource(s.idle.ControlPlanes(s.finder.pollControlPlanes)).
 		WatchesRawSource(source.Channel(s.Nodes.events, &handler.EnqueueRequestForObject{})).
-		WatchesRawSource(source.Channel(s.Machines.events, &handler.EnqueueRequestForObject{}))
+		WatchesRawSource(source.Channel(s.Machines.events, &handler.EnqueueRequestForObject{})).
+		WatchesRawSource(source.Channel(s.Machines.broken, ratelimit.Disconnected()))
 }
 
 func clusterOf(mg *v1alpha1.TalosMachine) types.NamespacedName {

@@ -1,0 +1,45 @@
+package ratelimit
+
+import (
+	"context"
+
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
+	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+)
+
+// unreachablePriority is the highest priority of an unreachable object without work in progress. Each of its reconciles lasts until the
+// connection times out, so a large outage would otherwise use the workers for the changes of all other clusters. It precedes
+// polls, and the workers of a changed cluster.
+const unreachablePriority = lowPriority + 2
+
+// isUnreachable reports whether the last reconcile of an object could not reach its machine or cluster.
+func isUnreachable(o client.Object) bool {
+	switch o := o.(type) {
+	case *v1alpha1.TalosMachine:
+		return o.GetCondition(v1alpha1.TypeReachable).Status == corev1.ConditionFalse
+	case *v1alpha1.TalosCluster:
+		reason := o.GetCondition(xpv2.TypeReady).Reason
+		return reason == reasons.EtcdUnknown || reason == reasons.APIUnavailable
+	}
+	return false
+}
+
+// Disconnected returns the handler for objects whose connection has just broken, and whose status does not show that yet.
+func Disconnected() handler.EventHandler {
+	return handler.Funcs{GenericFunc: func(_ context.Context, e event.GenericEvent, q requests) {
+		r := reconcile.Request{NamespacedName: client.ObjectKeyFromObject(e.Object)}
+		if pq, ok := q.(priorityqueue.PriorityQueue[reconcile.Request]); ok {
+			pq.AddWithOpts(priorityqueue.AddOpts{Priority: new(unreachablePriority)}, r)
+			return
+		}
+		q.Add(r)
+	}}
+}
