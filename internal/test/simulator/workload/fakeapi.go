@@ -12,6 +12,7 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 	"k8s.io/apimachinery/pkg/runtime/serializer/streaming"
@@ -85,6 +86,12 @@ func (f *Fake) listOrWatch(w http.ResponseWriter, r *http.Request) {
 		f.watch(w, r, o, nodes, version)
 		return
 	}
+	selector, err := fields.ParseSelector(o.FieldSelector)
+	if err != nil {
+		respond(w, &kerrors.NewBadRequest(err.Error()).ErrStatus)
+		return
+	}
+	nodes = slices.DeleteFunc(nodes, func(n *corev1.Node) bool { return !selector.Matches(fields.Set{metav1.ObjectNameField: n.GetName()}) })
 	list := &corev1.NodeList{ListMeta: metav1.ListMeta{ResourceVersion: strconv.Itoa(version)}}
 	if more := int64(len(nodes)) - o.Limit; o.Limit > 0 && more > 0 {
 		nodes, list.RemainingItemCount = nodes[:o.Limit], &more
