@@ -348,7 +348,7 @@ type Service struct {
 	State string
 	// Says is the message of the latest service event, or empty if there is none.
 	Says string
-	// Unhealthy is true if the last health check of the service has failed.
+	// Unhealthy is true if the last health check of the service has failed, or if its process has stopped since that check.
 	Unhealthy bool
 }
 

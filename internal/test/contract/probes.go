@@ -93,7 +93,7 @@ var machineProbes = []probe{
 	read("EtcdService", (*talos.Client).EtcdService, func(s talos.Service) any {
 		described := fmt.Sprintf("{State:%s Says:%s}", s.State, s.Says)
 		// The recording holds the result of the health check in Says, so the flag appears only if it disagrees.
-		if s.Unhealthy != strings.HasPrefix(s.Says, "Health check failed") {
+		if strings.HasPrefix(s.Says, "Health check ") && s.Unhealthy != strings.HasPrefix(s.Says, "Health check failed") {
 			described += fmt.Sprintf(" Unhealthy:%t", s.Unhealthy)
 		}
 		return described
