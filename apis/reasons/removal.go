@@ -47,6 +47,8 @@ const (
 	WaitingForVolumes = "WaitingForVolumes"
 	// Held means that a hold annotation blocks the removal. The message gives the owner and the reason of the hold.
 	Held = "Held"
+	// WaitingForCapacity means that other long-running calls use the capacity of the namespace or of the provider.
+	WaitingForCapacity = "WaitingForCapacity"
 	// WaitingForAbsence means that the etcd member was removed, but a voter still lists it.
 	WaitingForAbsence = "WaitingForAbsence"
 	// MachineBusy means that the machine would reject the next step, for example because it is rebooting or upgrading.

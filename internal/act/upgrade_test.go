@@ -215,7 +215,7 @@ func TestNoRecordWithoutCapacity(t *testing.T) {
 		key += "x"
 	}
 	err := a.installTalos(t.Context(), j, grant(step.InstallTalos), target, m)
-	if r, _ := stored(t, c).ChangeRecord(); err == nil || r.BootID != "" {
-		t.Errorf("got the error %v and the record %+v, want a refusal without a record", err, r)
+	if r, _ := stored(t, c).ChangeRecord(); !errors.As(err, new(Blocked)) || r.BootID != "" {
+		t.Errorf("got the error %v and the record %+v, want a wait without a record", err, r)
 	}
 }

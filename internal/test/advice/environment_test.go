@@ -112,6 +112,8 @@ type world struct {
 	passes     map[string]reconcile.Reconciler // by name of the controller
 	hooks      http.Handler
 	background *act.Background
+	// backgrounds has those of the other controllers, too.
+	backgrounds []*act.Background
 	// others are what else runs in the process.
 	others []manager.Runnable
 	// managementCA is the CA of the management cluster, as the provider reads it when it starts.
@@ -209,7 +211,7 @@ func (d *desk) Add(r manager.Runnable) error {
 	case reconcile.Reconciler:
 		d.w.passes[reflect.ValueOf(r).Elem().FieldByName("Name").String()] = r
 	case *act.Background:
-		d.w.background = r
+		d.w.background, d.w.backgrounds = r, append(d.w.backgrounds, r)
 	default:
 		d.w.others = append(d.w.others, r)
 	}

@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -18,6 +19,7 @@ import (
 
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
@@ -84,6 +86,30 @@ func memoryStory() story {
 
 var limitStories = []story{
 	memoryStory(),
+	{
+		name: "LeaveWithoutCapacity",
+		begin: func(w *world) {
+			w.grown(3, "cp-1", "cp-2", "cp-3")
+			block := func(ctx context.Context) error { <-ctx.Done(); return nil }
+			for _, b := range w.backgrounds {
+				w.t.Cleanup(b.Stop)
+				for key := "slow"; b.Go(act.Owner{Namespace: namespace, Operation: "slow"}, key, act.Call{With: key}, block); {
+					key += "er"
+				}
+			}
+			w.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.ControlPlane.Count = 1 })
+			w.remove("cp-3")
+		},
+		told: removalOf("cp-3"), ends: gone("cp-3"),
+		ways: []follow{{words: "Resumes automatically when one of these calls ends", do: func(w *world, _ string) {
+			if m := w.machine("cp-3"); m.Status.AtProvider.Removal.Irreversible || m.GetCondition(xpv2.TypeSynced).Status == corev1.ConditionFalse {
+				w.t.Errorf("a wait for capacity is irreversible or an error: %+v", m.Status.Conditions)
+			}
+			for _, b := range w.backgrounds {
+				b.CancelOperation(namespace, "slow")
+			}
+		}}},
+	},
 	{
 		name: "TopologyTooLarge",
 		begin: func(w *world) {
