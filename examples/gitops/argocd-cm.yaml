@@ -36,7 +36,8 @@ data:
     local waits = {
       AwaitingMachines = true, AwaitingOtherMachines = true, AwaitingWorkers = true, ClusterTransitioning = true,
       DrainBlocked = true, Held = true, MachineBusy = true, MoveVirtualIP = true, OutcomeUnknown = true,
-      WaitingForAbsence = true, WaitingForAPIServer = true, WaitingForLock = true, WaitingForReset = true, WaitingForVolumes = true,
+      WaitingForAbsence = true, WaitingForAPIServer = true, WaitingForCapacity = true, WaitingForLock = true,
+      WaitingForReset = true, WaitingForVolumes = true,
     }
     -- During a teardown, machines report a removal although their TalosMachines are not being deleted.
     if conditions.Removal ~= nil then
@@ -204,6 +205,9 @@ data:
       if conditions[t] ~= nil and conditions[t].status ~= "True" then
         return health("Progressing", t)
       end
+    end
+    if obj.kind == "TalosTopologyClaim" and not is("ClaimObserved", "True") then
+      return { status = "Progressing", message = "Crossplane has not reconciled the latest change yet" }
     end
     return { status = "Healthy", message = conditions.Ready.message }
   resource.customizations.health.topology.ichor.maesh.dev_TalosTopologyClaim: *topology

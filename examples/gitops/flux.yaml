@@ -59,8 +59,8 @@ spec:
           (c.type == 'ConfigApplied' &&
             c.reason in ['ConfigRejected', 'MachineNotAllowed', 'Reverted', 'RolledBack', 'RolloutStopped', 'VersionDiffers']) ||
           (c.type == 'Removal' && !(c.reason in ['AwaitingOtherMachines', 'AwaitingWorkers', 'ClusterTransitioning', 'DrainBlocked', 'Held',
-            'MachineBusy', 'MoveVirtualIP', 'OutcomeUnknown', 'WaitingForAbsence', 'WaitingForAPIServer', 'WaitingForLock',
-            'WaitingForReset', 'WaitingForVolumes']))))
+            'MachineBusy', 'MoveVirtualIP', 'OutcomeUnknown', 'WaitingForAbsence', 'WaitingForAPIServer', 'WaitingForCapacity',
+            'WaitingForLock', 'WaitingForReset', 'WaitingForVolumes']))))
       current: >-
         !has(metadata.deletionTimestamp) &&
         status.conditions.exists(c, c.type == 'Ready' && c.status == 'True') &&
@@ -88,6 +88,7 @@ spec:
         ['Ready', 'Synced', 'ClusterReady', 'MachinesReady', 'MachinesUpToDate'].all(t,
           status.conditions.exists(c, c.type == t && c.status == 'True')) &&
         !status.conditions.exists(c, c.type == 'VMsReady' && c.status != 'True') &&
+        (kind != 'TalosTopologyClaim' || status.conditions.exists(c, c.type == 'ClaimObserved' && c.status == 'True')) &&
         status.conditions.exists(c, c.type == 'Removal' && c.reason == 'NothingToRemove')
     - apiVersion: topology.ichor.maesh.dev/v1alpha1
       kind: TalosTopologyClaim

@@ -3,6 +3,7 @@ package gitops
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"testing"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -218,18 +219,19 @@ func topologySamples() map[string]sample {
 		no("Removal", "NothingToRemove", ""),
 		yes("DeletionProtected", "Protected", ""),
 	}
+	observed := func(offset int64) change {
+		return yes("ClaimObserved", "SpecMatches", fmt.Sprintf("Generation %d", object(kind).GetGeneration()+offset))
+	}
 	with := func(more ...change) *unstructured.Unstructured {
-		return object(kind, append(base[:len(base):len(base)], more...)...)
+		return object(kind, slices.Concat(base, []change{observed(0)}, more)...)
 	}
 	const notReconciled = "Crossplane has not reconciled the latest change yet"
-	observed := func(offset int64) change {
-		return yes("ClaimObserved", "SpecMatches", fmt.Sprintf("Generation %d", with().GetGeneration()+offset))
-	}
 	return map[string]sample{
 		"TopologyNotSeen": {kind, object(kind), progressing, "Crossplane has not reconciled the resource yet", inProgress},
 		"TopologyReady":   {kind, with(), healthy, "", current},
 		"TopologyChanged": {kind, with(changed), progressing, notReconciled, inProgress},
-		"ClaimObserved":   {kind, with(observed(0)), healthy, "", current},
+		"ClaimUnobserved": {kind, object(kind, base...), progressing, notReconciled, inProgress},
+		"WithoutClaim":    {"TalosTopology", object("TalosTopology", base...), healthy, "", current},
 		"ClaimOnlySynced": {kind, with(observed(-1)), progressing, notReconciled, inProgress},
 		"ClaimCorrected":  {kind, with(observed(-1), no("Valid", "Invalid", "no count")), progressing, notReconciled, inProgress},
 		"ClaimUnreadable": {

@@ -76,7 +76,7 @@ func (e *E2E) serves(ctx context.Context) error {
 	return err
 }
 
-// claimReady requires the claim to be Ready, and all its machines to be ready and up to date.
+// claimReady requires the claim to be Ready, and all its machines to be ready and up to date with its current generation.
 func (e *E2E) claimReady(ctx context.Context) error {
 	c, err := e.topology(ctx, topology.KindClaim, claimName)
 	if err != nil {
@@ -87,7 +87,7 @@ func (e *E2E) claimReady(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return wants(c, topology.TypeClaimObserved, corev1.ConditionTrue, fmt.Sprintf("Generation %d", c.GetGeneration()))
 }
 
 // voters requires this number of healthy etcd voters, both in the cluster status and on the machines.
