@@ -50,6 +50,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/controller"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
@@ -370,7 +371,9 @@ func (w *world) turn() {
 	w.must(w.List(ctx, operations))
 	for i := range operations.Items {
 		w.pass("talosoperation", &operations.Items[i])
-		w.quiet(facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(operations.Items[i].GetUID()), Purpose: "copy"})
+		for _, purpose := range []string{"copy", "verification", string(step.Snapshot)} {
+			w.quiet(facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(operations.Items[i].GetUID()), Purpose: purpose})
+		}
 	}
 	for i := range clusters.Items {
 		if !w.isClusterStalled {
@@ -412,7 +415,9 @@ func (w *world) pass(kind string, o client.Object) {
 
 // quiet waits for the end of what a disruption has begun in the background, which takes no time of the clock.
 func (w *world) quiet(d facts.Disruption) {
-	idle := lab.Holds(func() bool { return !w.background.Running(d.String()) })
+	idle := lab.Holds(func() bool {
+		return !slices.ContainsFunc(w.backgrounds, func(b *act.Background) bool { return b.Running(d.String()) })
+	})
 	w.t.Helper()
 	if err := lab.Poll(context.Background(), "the background call ends", time.Minute, time.Millisecond, idle); err != nil {
 		w.t.Fatal(err)
