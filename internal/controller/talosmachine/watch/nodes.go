@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
@@ -29,7 +30,7 @@ type Nodes struct {
 
 	mu      sync.Mutex
 	base    context.Context //nolint:containedctx // This is the manager's context, which is set later by Start.
-	watches map[types.NamespacedName]nodeWatch
+	watches map[types.NamespacedName]*nodeWatch
 }
 
 type nodeWatch struct {
@@ -37,13 +38,31 @@ type nodeWatch struct {
 	nodes    cache.Indexer
 	informer cache.Controller
 	stop     context.CancelFunc
+	// failedAt is the resource version of the cache when the last list failed, or nil. A streaming list only advances that version.
+	failedAt atomic.Pointer[string]
+}
+
+func (w *nodeWatch) list(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
+	nodes, err := w.api.CoreV1().Nodes().List(ctx, o)
+	if err != nil {
+		w.failedAt.Store(new(w.informer.LastSyncResourceVersion()))
+		return nil, err
+	}
+	w.failedAt.Store(nil)
+	return nodes, nil
+}
+
+// isCurrent reports whether the cache follows the cluster. An informer stays synced while all its lists fail.
+func (w *nodeWatch) isCurrent() bool {
+	failedAt := w.failedAt.Load()
+	return w.informer.HasSynced() && (failedAt == nil || *failedAt != w.informer.LastSyncResourceVersion())
 }
 
 func newNodeWatches(machines finder) *Nodes {
 	return &Nodes{
 		machines: machines,
 		events:   make(chan event.GenericEvent),
-		watches:  map[types.NamespacedName]nodeWatch{},
+		watches:  map[types.NamespacedName]*nodeWatch{},
 	}
 }
 
@@ -63,32 +82,31 @@ func (w *Nodes) Start(ctx context.Context) error {
 func (w *Nodes) Ensure(cluster types.NamespacedName, api kubernetes.Interface) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.base == nil || w.base.Err() != nil || w.watches[cluster].api == api {
+	if old := w.watches[cluster]; w.base == nil || w.base.Err() != nil || (old != nil && old.api == api) {
 		return
 	}
 	w.forget(cluster)
 	ctx, stop := context.WithCancel(w.base)
-	nodes := api.CoreV1().Nodes()
+	started := &nodeWatch{api: api, stop: stop}
 	// A shared informer would need three more goroutines and a buffer for each cluster.
 	store, informer := cache.NewInformerWithOptions(cache.InformerOptions{
 		ListerWatcher: cache.ToListWatcherWithWatchListSemantics(&cache.ListWatch{
-			ListWithContextFunc:  func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return nodes.List(ctx, o) },
-			WatchFuncWithContext: nodes.Watch,
+			ListWithContextFunc: started.list, WatchFuncWithContext: api.CoreV1().Nodes().Watch,
 		}, api),
 		ObjectType: &corev1.Node{}, Indexers: survey.NodeIndexers(), Transform: trimNode, Handler: w.handler(ctx, cluster),
 	})
-	index, _ := store.(cache.Indexer) // It has indexers.
-	w.watches[cluster] = nodeWatch{api: api, nodes: index, informer: informer, stop: stop}
+	started.nodes, _ = store.(cache.Indexer) // It has indexers.
+	started.informer, w.watches[cluster] = informer, started
 	// The survey reports an unreachable API, so do not fill the log with watch errors.
 	go informer.RunWithContext(logr.NewContext(ctx, logr.Discard()))
 }
 
-// Of returns the cached Nodes of a cluster, or nil if its watch has not synced yet.
+// Of returns the cached Nodes of a cluster, or nil if its watch has not synced or cannot list them any more.
 func (w *Nodes) Of(cluster types.NamespacedName) cache.Indexer {
 	w.mu.Lock()
 	is := w.watches[cluster]
 	w.mu.Unlock() // HasSynced waits for a running handler, which must not delay other clusters.
-	if is.nodes == nil || !is.informer.HasSynced() {
+	if is == nil || !is.isCurrent() {
 		return nil
 	}
 	return is.nodes

@@ -2,11 +2,14 @@ package watch
 
 import (
 	"context"
+	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/kubernetes"
@@ -119,7 +122,7 @@ func ensure(t *testing.T, w *Nodes, cluster types.NamespacedName, api kubernetes
 		w.Ensure(cluster, api)
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		return w.watches[cluster].api == api
+		return w.watches[cluster] != nil && w.watches[cluster].api == api
 	})
 	t.Helper()
 	if err := lab.Poll(context.Background(), "the watch starts", 10*time.Second, time.Millisecond, started); err != nil {
@@ -142,5 +145,23 @@ func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// TestFailedListHidesCachedNodes simulates a list that outgrows the response limit while smaller requests still succeed.
+func TestFailedListHidesCachedNodes(t *testing.T) {
+	api, stream, isTooLarge := fake.NewClientset(), watch.NewFake(), &atomic.Bool{}
+	api.PrependWatchReactor("nodes", func(clienttesting.Action) (bool, watch.Interface, error) { return !stream.IsStopped(), stream, nil })
+	api.PrependReactor("list", "nodes", func(clienttesting.Action) (bool, runtime.Object, error) {
+		return isTooLarge.Load(), nil, errors.New("the response is too large")
+	})
+	w := watchNodes(t)
+	ensure(t, w, cluster, api)
+	for _, fails := range []bool{false, true, false} {
+		if isTooLarge.Store(fails); fails {
+			stream.Error(&metav1.Status{})
+		}
+		follows := lab.Holds(func() bool { return (w.Of(cluster) == nil) == fails })
+		must(t, lab.Poll(t.Context(), "Nodes are cached only while they can be listed", time.Minute, time.Millisecond, follows))
 	}
 }

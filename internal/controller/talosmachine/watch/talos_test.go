@@ -31,6 +31,9 @@ func workerAt(address string) *v1alpha1.TalosMachine {
 
 // A watchedMachine tells what the test wants, over as many watches as are begun.
 type watchedMachine struct {
+	// disconnects counts the reconciles that were requested with the priority of an unreachable machine.
+	disconnects atomic.Int32
+
 	moves  chan talos.StateDigest
 	breaks chan struct{}
 
@@ -72,6 +75,7 @@ func watchOver(t *testing.T, test func(t *testing.T, w *Machines, m *watchedMach
 					woken++
 				case <-w.broken:
 					woken++
+					m.disconnects.Add(1)
 				case <-ctx.Done():
 					return
 				}
@@ -142,6 +146,9 @@ func TestBrokenWatches(t *testing.T) {
 		m.breaks <- struct{}{}
 		if n := wakes(); n != 1 || w.Has(mg.GetUID()) {
 			t.Errorf("it was woken %d times, want once; it is still said to be watched: %t", n, w.Has(mg.GetUID()))
+		}
+		if m.disconnects.Load() != 1 {
+			t.Error("the broken watch has the priority of a change")
 		}
 		if w.Ensure(mg, 7, m.watch); !w.Has(mg.GetUID()) {
 			t.Fatal("one that rebooted is not watched any more")
