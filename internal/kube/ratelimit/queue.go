@@ -133,7 +133,7 @@ func (q *queue) AddWithOpts(o priorityqueue.AddOpts, requests ...reconcile.Reque
 		case each.After > maxShortDelay:
 			each.Priority = ptr.To(lowPriority)
 		case isUnreachable(object):
-			each.Priority = ptr.To(min(ptr.Deref(o.Priority, 0), unreachablePriority))
+			each.Priority = ptr.To(min(ptr.Deref(o.Priority, 0), BulkPriority))
 		}
 		q.limiter.recordDue(q.name, r, each.After) // Record this first, because the reconcile may start immediately.
 		q.PriorityQueue.AddWithOpts(each, r)

@@ -290,10 +290,12 @@ func TestCoalesce(t *testing.T) {
 
 func TestUnreachableMachinesYieldToOtherChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := machines(4)
+		f := machines(5)
 		f.machines["m-00001"].SetConditions(xpv2.Unavailable(), xpv2.Condition{Type: v1alpha1.TypeReachable, Status: corev1.ConditionFalse})
 		q := f.start(t.Context(), New(clock.RealClock{}, poll, 0))
 		defer q.ShutDown()
+		worker := reconcile.Request{NamespacedName: client.ObjectKeyFromObject(f.machines["m-00004"])}
+		q.AddWithOpts(priorityqueue.AddOpts{Priority: new(BulkPriority)}, worker)
 		(&handler.EnqueueRequestForObject{}).Generic(t.Context(), event.GenericEvent{Object: f.machines["m-00001"]}, q)
 		Disconnected().Generic(t.Context(), event.GenericEvent{Object: f.machines["m-00002"]}, q)
 		(&handler.EnqueueRequestForObject{}).Generic(t.Context(), event.GenericEvent{Object: f.machines["m-00003"]}, q)
@@ -303,7 +305,7 @@ func TestUnreachableMachinesYieldToOtherChanges(t *testing.T) {
 			r, _ := q.Get()
 			got = append(got, r.Name)
 		}
-		if want := []string{"m-00003", "m-00001", "m-00002", "m-00000"}; !slices.Equal(got, want) {
+		if want := []string{"m-00003", "m-00004", "m-00001", "m-00002", "m-00000"}; !slices.Equal(got, want) {
 			t.Errorf("got the order %q, want %q", got, want)
 		}
 	})

@@ -15,10 +15,10 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// unreachablePriority is the highest priority of an unreachable object without work in progress. Each of its reconciles lasts until the
-// connection times out, so a large outage would otherwise use the workers for the changes of all other clusters. It precedes
-// polls, and the workers of a changed cluster.
-const unreachablePriority = lowPriority + 2
+// BulkPriority is the priority of the workers of a changed cluster. It is also the highest priority of an unreachable object without work in
+// progress, whose reconciles last until the connection times out. Both can be thousands of requests, so they share one priority, in which
+// namespaces take turns.
+const BulkPriority = lowPriority + 1
 
 // isUnreachable reports whether the last reconcile of an object could not reach its machine or cluster.
 func isUnreachable(o client.Object) bool {
@@ -37,7 +37,7 @@ func Disconnected() handler.EventHandler {
 	return handler.Funcs{GenericFunc: func(_ context.Context, e event.GenericEvent, q requests) {
 		r := reconcile.Request{NamespacedName: client.ObjectKeyFromObject(e.Object)}
 		if pq, ok := q.(priorityqueue.PriorityQueue[reconcile.Request]); ok {
-			pq.AddWithOpts(priorityqueue.AddOpts{Priority: new(unreachablePriority)}, r)
+			pq.AddWithOpts(priorityqueue.AddOpts{Priority: new(BulkPriority)}, r)
 			return
 		}
 		q.Add(r)

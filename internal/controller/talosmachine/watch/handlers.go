@@ -21,6 +21,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
 )
 
 // A queue is the work queue of the TalosMachine controller.
@@ -35,7 +36,7 @@ func (f finder) enqueueCluster(ctx context.Context, cluster client.Object, q que
 	}
 	if pq, ok := q.(priorityqueue.PriorityQueue[reconcile.Request]); ok {
 		// At the priority of their pending polls, the workers would keep the order of those polls.
-		pq.AddWithOpts(priorityqueue.AddOpts{After: workersAfter, Priority: ptr.To(handler.LowPriority + 1)}, workers...)
+		pq.AddWithOpts(priorityqueue.AddOpts{After: workersAfter, Priority: ptr.To(ratelimit.BulkPriority)}, workers...)
 		return
 	}
 	for _, r := range workers {
