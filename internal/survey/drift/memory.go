@@ -1,6 +1,7 @@
 package drift
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -111,6 +112,14 @@ func (r *reservation) freeIfSmall() {
 	if !r.held.IsLarge() {
 		r.free()
 	}
+}
+
+// withoutReservation sends a request to a machine that may be slow, and releases a small reservation during that time.
+func withoutReservation[T any](ctx context.Context, request func(context.Context) (T, error)) (T, error) {
+	r := reservationOf(ctx)
+	r.freeIfSmall()
+	result, err := request(ctx)
+	return result, cmp.Or(r.renew(ctx), err)
 }
 
 func (r *reservation) free() {

@@ -9,8 +9,12 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
@@ -50,6 +54,26 @@ func TestLargeConfigurationsTakeTurns(t *testing.T) {
 	})
 }
 
+// A slowMachine calls during in each request.
+type slowMachine struct{ during func() }
+
+var errTimeout = errors.New("timeout")
+
+func (m slowMachine) Volumes(context.Context) ([]talos.Volume, error) {
+	m.during()
+	return nil, errTimeout
+}
+
+func (m slowMachine) InstallerRuns(context.Context) (bool, error) {
+	m.during()
+	return true, nil
+}
+
+func (m slowMachine) DefaultBootEntry(context.Context) (string, error) {
+	m.during()
+	return "", nil
+}
+
 func TestSlowMachineKeepsNoSmallReservation(t *testing.T) {
 	in := machineconfig.Input{Running: bytes.Repeat([]byte("key: value\n"), 20_000)}
 	isFree := func() bool {
@@ -59,17 +83,25 @@ func TestSlowMachineKeepsNoSmallReservation(t *testing.T) {
 		}
 		return ok
 	}
-	_, err := LimitMemory(reconcile.Func(func(ctx context.Context, _ reconcile.Request) (reconcile.Result, error) {
-		err := reserve(ctx, in)
-		reservationOf(ctx).freeIfSmall()
-		during := isFree()
-		err = errors.Join(err, reservationOf(ctx).renew(ctx))
-		if after := isFree(); !during || after {
-			t.Errorf("the memory is free during the request: %t, and after it: %t", during, after)
+	for name, request := range map[string]func(*comparison, context.Context) error{
+		"Volumes":   (*comparison).readVolumes,
+		"BootEntry": func(c *comparison, ctx context.Context) error { _, err := c.entryChanged(ctx); return err },
+		"Installer": func(c *comparison, ctx context.Context) error { _, err := c.installerEnded(ctx); return err },
+	} {
+		during := false
+		c := &comparison{Detector: &Detector{Clock: clock.RealClock{}}}
+		c.Image = facts.Of(talos.Image{SystemdBoot: true})
+		c.record.At.Time = time.Now().Add(-5 * time.Minute)
+		c.Machine, c.API = &v1alpha1.TalosMachine{}, slowMachine{func() { during = isFree() }}
+		_, err := LimitMemory(reconcile.Func(func(ctx context.Context, _ reconcile.Request) (reconcile.Result, error) {
+			err := errors.Join(reserve(ctx, in), request(c, ctx))
+			if after := isFree(); !during || after {
+				t.Errorf("%s: the memory is free during the request: %t, and after it: %t", name, during, after)
+			}
+			return reconcile.Result{}, err
+		})).Reconcile(t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: "slow"}})
+		if err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
-		return reconcile.Result{}, err
-	})).Reconcile(t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: "slow"}})
-	if err != nil {
-		t.Error(err)
 	}
 }

@@ -68,7 +68,7 @@ func (c *comparison) entryChanged(ctx context.Context) (facts.Known[bool], error
 	if c.runningImage().UsesGRUB {
 		return facts.Unknown[bool]("the menu of GRUB cannot be read"), nil
 	}
-	entry, err := c.API.DefaultBootEntry(ctx)
+	entry, err := withoutReservation(ctx, c.API.DefaultBootEntry)
 	if err != nil {
 		return facts.Known[bool]{}, fmt.Errorf("cannot check what the failed Talos installer has changed on %q: %w", c.Machine.GetName(), err)
 	}
@@ -79,7 +79,7 @@ func (c *comparison) installerEnded(ctx context.Context) (bool, error) {
 	if ended, known := upgrade.InstallerEnded(c.Clock.Since(c.record.At.Time), c.TracksInstaller).Get(); known {
 		return ended, nil
 	}
-	running, err := c.API.InstallerRuns(ctx)
+	running, err := withoutReservation(ctx, c.API.InstallerRuns)
 	if err != nil {
 		return false, fmt.Errorf("cannot check whether the Talos installer is still running on %q: %w", c.Machine.GetName(), err)
 	}

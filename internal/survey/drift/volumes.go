@@ -2,6 +2,7 @@ package drift
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -28,15 +29,13 @@ func (c *comparison) readVolumes(ctx context.Context) error {
 	if configure.Verdict(*config) == configure.InSync && !verifiesKeys && !hasKeyFailure {
 		return nil
 	}
-	r := reservationOf(ctx)
-	r.freeIfSmall()
-	statuses, err := c.API.Volumes(ctx)
+	statuses, err := withoutReservation(ctx, c.API.Volumes)
+	if errors.Is(err, ErrNoMemory) {
+		return err
+	}
 	if err != nil {
 		config.Active = facts.Unknown[bool](err.Error())
-		return r.renew(ctx) // An unknown fact blocks the change, and the condition reports the cause.
-	}
-	if err := r.renew(ctx); err != nil {
-		return err
+		return nil //nolint:nilerr // An unknown fact blocks the change, and the condition reports the cause.
 	}
 	running, err := machineconfig.Volumes(c.actual.Active)
 	if err != nil {
