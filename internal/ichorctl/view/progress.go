@@ -29,17 +29,18 @@ var (
 
 // parentSteps maps substeps and wait reasons to the displayed step. A removal that has not started has no step.
 var parentSteps = map[string]string{
-	reasons.DrainBlocked:      reasons.Drain,
-	reasons.WaitingForVolumes: reasons.Drain,
-	reasons.Held:              reasons.Drain,
-	reasons.MoveVirtualIP:     reasons.MoveLeadership,
-	reasons.RemoveMember:      reasons.LeaveEtcd,
-	reasons.WaitingForAbsence: reasons.LeaveEtcd,
-	reasons.MachineBusy:       reasons.Reset,
-	reasons.WaitingForReset:   reasons.Reset,
-	reasons.DiskNotWiped:      reasons.Reset,
-	reasons.KeptOut:           reasons.Reset,
-	reasons.Removed:           reasons.Release,
+	reasons.DrainBlocked:       reasons.Drain,
+	reasons.WaitingForVolumes:  reasons.Drain,
+	reasons.Held:               reasons.Drain,
+	reasons.MoveVirtualIP:      reasons.MoveLeadership,
+	reasons.RemoveMember:       reasons.LeaveEtcd,
+	reasons.WaitingForAbsence:  reasons.LeaveEtcd,
+	reasons.WaitingForCapacity: reasons.LeaveEtcd,
+	reasons.MachineBusy:        reasons.Reset,
+	reasons.WaitingForReset:    reasons.Reset,
+	reasons.DiskNotWiped:       reasons.Reset,
+	reasons.KeptOut:            reasons.Reset,
+	reasons.Removed:            reasons.Release,
 }
 
 // removalOf returns the removal progress of a machine, or nil if the machine is not being removed.

@@ -36,7 +36,8 @@ func TestRemovalProgressUsesUserFacingSteps(t *testing.T) {
 			says:   "WaitingForLock",
 			want:   "",
 		},
-		"NoTurn": {reason: "Only the condition was written yet.", says: "DrainBlocked", want: "Drain"},
+		"Capacity": {reason: "Only the etcd leave waits for capacity.", says: "WaitingForCapacity", want: "LeaveEtcd"},
+		"NoTurn":   {reason: "Only the condition was written yet.", says: "DrainBlocked", want: "Drain"},
 		"Forward": {
 			reason: "Past the point of no return it is not at the beginning.",
 			at:     &v1alpha1.RemovalObservation{Step: "MachineUnreachable", Irreversible: true},
