@@ -1,7 +1,6 @@
 package connect
 
 import (
-	"context"
 	"crypto/x509"
 	"errors"
 	"io"
@@ -9,15 +8,19 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"runtime/debug"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
 // TestUntrustedServerResponsesAreNotQuoted has the endpoint of a cluster lead to other servers. What they say must not come back.
@@ -101,24 +104,34 @@ func TestClosedConnectionFailsQuickly(t *testing.T) {
 }
 
 func TestResponseLimit(t *testing.T) {
-	const list = `{"apiVersion":"v1","kind":"ConfigMapList","items":[]}`
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	const memoryLimit, limit = 16 << 20, 1 << 20
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		size, _ := strconv.Atoi(r.URL.Query().Get("limit"))
 		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write([]byte(list))
+		const list = `{"apiVersion":"v1","kind":"NodeList","items":[]}`
+		_, _ = w.Write([]byte(list + strings.Repeat(" ", size-len(list))))
 	}))
 	defer server.Close()
-	read := func(ctx context.Context, limit int) error {
-		objects := dynamic.NewForConfigOrDie(&rest.Config{Host: server.URL, Transport: limitedTransport{server.Client().Transport, int64(limit)}})
-		_, err := objects.Resource(corev1.SchemeGroupVersion.WithResource("configmaps")).List(ctx, metav1.ListOptions{})
-		return err
+	bundle, err := newBundle()
+	if err != nil {
+		t.Fatal(err)
 	}
-	for limit, isRefused := range map[int]bool{len(list): false, len(list) - 1: true} {
-		err := read(WithResponseLimit(t.Context(), int64(limit)), len(list))
+	a, cluster := &Access{bundle: bundle}, &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Name: "prod"}}
+	cluster.Spec.ForProvider.Endpoint = server.URL
+	before := debug.SetMemoryLimit(memoryLimit)
+	err = a.openKubernetes(cluster, time.Now())
+	if debug.SetMemoryLimit(before); err != nil {
+		t.Fatal(err)
+	}
+	for extra, isRefused := range map[int64]bool{0: false, 1: true} {
+		objects := a.objects.Resource(corev1.SchemeGroupVersion.WithResource("nodes"))
+		_, err := objects.List(WithResponseLimit(t.Context(), 100), metav1.ListOptions{Limit: 100 + extra})
 		if errors.As(err, new(*http.MaxBytesError)) != isRefused || (err != nil) != isRefused {
-			t.Errorf("limit %d in the context: got %v", limit, err)
+			t.Errorf("%d bytes above the limit in the context: got %v", extra, err)
 		}
-		if err := read(t.Context(), limit); (err != nil) != isRefused || (isRefused && !strings.Contains(err.Error(), "memory limit")) {
-			t.Errorf("default limit %d: got %v", limit, err)
+		_, err = a.kube.CoreV1().Nodes().List(t.Context(), metav1.ListOptions{Limit: limit + extra})
+		if (err != nil) != isRefused || (isRefused && !strings.Contains(err.Error(), "memory limit")) {
+			t.Errorf("%d bytes above the default limit: got %v", extra, err)
 		}
 	}
 }
