@@ -323,7 +323,7 @@ func Status(in *Input, p Plan) (*structpb.Struct, error) {
 	}
 	status, err := structOf(&struct {
 		Status topology.TalosTopologyStatus `json:"composite"`
-	}{s})
+	}{s}, false)
 	if err != nil {
 		return nil, err
 	}

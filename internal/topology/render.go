@@ -51,8 +51,10 @@ func Render(in *Input, p Plan) (map[string]*fnv1.Resource, error) {
 		return nil, err
 	}
 
+	// An earlier provider would upgrade its machines as soon as it saw the empty installer lists that its own function dropped.
+	keepsInstaller := !in.hasEarlierProvider()
 	for name, o := range objects {
-		s, err := structOf(o.object)
+		s, err := structOf(o.object, keepsInstaller)
 		if err != nil {
 			return nil, fmt.Errorf("cannot render %q: %w", name, err)
 		}
@@ -247,7 +249,7 @@ func guardReason(in *Input, kind, name string) string {
 
 // structOf converts a Go object to the form that Crossplane applies. It omits empty values, because Crossplane would own those fields
 // too.
-func structOf(o any) (*structpb.Struct, error) {
+func structOf(o any, keepsInstaller bool) (*structpb.Struct, error) {
 	if u, ok := o.(*unstructured.Unstructured); ok {
 		return structpb.NewStruct(u.Object)
 	}
@@ -256,11 +258,11 @@ func structOf(o any) (*structpb.Struct, error) {
 		return nil, err
 	}
 	delete(m, "status")
-	return structpb.NewStruct(withoutEmpty(m))
+	return structpb.NewStruct(withoutEmpty(m, keepsInstaller))
 }
 
-// withoutEmpty removes nulls, empty objects and empty lists. It keeps the installer as it is, because an empty list selects an image.
-func withoutEmpty(m map[string]any) map[string]any {
+// withoutEmpty removes nulls, empty objects and empty lists. It can keep the installer, in which an empty list selects an image.
+func withoutEmpty(m map[string]any, keepsInstaller bool) map[string]any {
 	for key, value := range m {
 		switch v := value.(type) {
 		case nil:
@@ -270,7 +272,7 @@ func withoutEmpty(m map[string]any) map[string]any {
 				delete(m, key)
 			}
 		case map[string]any:
-			if key != "installer" && len(withoutEmpty(v)) == 0 {
+			if (key != "installer" || !keepsInstaller) && len(withoutEmpty(v, keepsInstaller)) == 0 {
 				delete(m, key)
 			}
 		}
