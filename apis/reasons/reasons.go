@@ -118,8 +118,9 @@ const (
 	AwaitingReplacement = "AwaitingReplacement"
 	// RolloutPaused means that spec.forProvider.rollout.paused of the TalosCluster blocks all disruptions. It is also a reason of Removal.
 	RolloutPaused = "RolloutPaused"
-	// RolloutStopped means that a machine was removed before it became healthy with this change. The rollout continues when the spec changes
-	// or when the TalosCluster gets a new retry annotation. It is also a reason of RolledOut.
+	// RolloutStopped means that the change was pending after a provider upgrade, or that a machine was removed before it became healthy with
+	// it. The rollout continues when the TalosCluster gets a new retry annotation, or in the second case when the spec changes. It is also a
+	// reason of RolledOut.
 	RolloutStopped = "RolloutStopped"
 	// OutsideWindow means that the change waits for the next window in spec.forProvider.rollout.windows.
 	OutsideWindow = "OutsideWindow"

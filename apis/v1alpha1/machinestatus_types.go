@@ -68,6 +68,10 @@ type TalosMachineObservation struct {
 	// Config is the observed state of the machine configuration.
 	// +optional
 	Config MachineConfigObservation `json:"config,omitempty"`
+	// ChangesDeferred is true after an upgrade from a provider version before v0.1.0, until the machine is found to be up to date. The
+	// provider starts no change on such a machine until the TalosCluster gets a new retry annotation or a new Talos version.
+	// +optional
+	ChangesDeferred bool `json:"changesDeferred,omitempty"`
 	// Warnings lists the settings of the machine that are probably a mistake. Each starts with the name of a validation rule.
 	// +optional
 	// +listType=atomic

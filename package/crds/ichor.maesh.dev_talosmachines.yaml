@@ -819,6 +819,11 @@ spec:
                     description: BootID identifies the current boot. It changes with
                       every reboot.
                     type: string
+                  changesDeferred:
+                    description: |-
+                      ChangesDeferred is true after an upgrade from a provider version before v0.1.0, until the machine is found to be up to date. The
+                      provider starts no change on such a machine until the TalosCluster gets a new retry annotation or a new Talos version.
+                    type: boolean
                   config:
                     description: Config is the observed state of the machine configuration.
                     properties:

@@ -11,7 +11,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/reboot"
-	"github.com/maesh/provider-ichor/internal/decide/rollout"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
@@ -223,25 +222,6 @@ func (h change) waitForUnreachable() step.Decision {
 		h.Machine.Name, h.Machine.Live.Why())
 }
 
-// awaitOrder waits for the rollout policy and for the machines that are ahead in the rollout order. A change in progress continues, but a
-// staged change that has neither the lock nor a cordon is not in progress. A machine that only holds the lock, or whose Node is still
-// cordoned for a failed change, releases the lock and is uncordoned, because another machine may have received a change since.
-func (h change) awaitOrder() step.Decision {
-	node, _ := h.Machine.Node.Get()
-	if (h.c.Last.IsOpen() || h.Machine.Config.Unverified) && (h.c.Underway || node.OwnCordon) {
-		return nil
-	}
-	wait, ok := rollout.CheckOrder(h.Target, h.c.next()).(step.Wait)
-	if !ok {
-		return nil
-	}
-	wait.Lock = step.ReleaseLock
-	if node.OwnCordon {
-		wait.Lock = step.Undo
-	}
-	return wait
-}
-
 // postpone defers the change of a worker whose drain has timed out, so that the pods of one machine cannot block the rollout
 // indefinitely. Control planes are never postponed: they are updated first, so a blocked control plane blocks the whole rollout.
 func (h change) postpone() step.Decision {
@@ -265,7 +245,7 @@ func (h change) retryPostponed() step.Decision {
 	if !h.isPostponed() {
 		return nil
 	}
-	if wait, ok := rollout.CheckOrder(h.Target, h.c.next()).(step.Wait); ok {
+	if wait, ok := h.checkOrder().(step.Wait); ok {
 		wait.Message = fmt.Sprintf("The drain of %s timed out, so its change was postponed and is retried after the other machines. %s",
 			h.Machine.Name, wait.Message)
 		return wait

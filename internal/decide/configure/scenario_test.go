@@ -246,10 +246,12 @@ var configs = map[string]Config{
 // commit that only if you understand what changed and want it.
 func TestScenarios(t *testing.T) {
 	fixture.Stories(t, func(t *testing.T, d *datadriven.TestData, f facts.Cluster, target facts.MachineID) string {
-		config, ok := configs[d.Cmd]
+		name, isDeferred := strings.CutPrefix(d.Cmd, "deferred-")
+		config, ok := configs[name]
 		if !ok {
 			d.Fatalf(t, "there is no configuration %q", d.Cmd)
 		}
+		config.IsDeferred = isDeferred
 		decision := Next(f, target, config)
 		agrees(t, f, target, config, decision)
 		act, ok := decision.(step.Act)

@@ -59,6 +59,8 @@ type Config struct {
 	KeepsKubernetes bool
 	// Irreversible is true if the configuration upgrades the API server to a version whose data the previous version cannot read.
 	Irreversible bool
+	// IsDeferred is true if no change may start, because a provider upgrade may be its only cause.
+	IsDeferred bool
 	// HasSnapshotStore is true if a store for etcd snapshots is configured.
 	HasSnapshotStore bool
 

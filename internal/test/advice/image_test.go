@@ -198,11 +198,8 @@ var imageStories = []story{
 	},
 	{
 		name: "IgnoredByEarlierRelease", told: configOf("w-1"), ends: installedFrom(schematicB),
-		begin: booted(schematicA, talos.Image{}, func(w *world, _ string) {
-			m := w.machine("w-1")
-			m.Status.AtProvider.Image = nil
-			w.must(w.Status().Update(w.t.Context(), m))
-		}, setInstaller(&v1alpha1.Installer{Image: factoryHost + "/installer/" + schematicB + ":" + talosVersion})),
+		begin: booted(schematicA, talos.Image{}, useEarlierStatus,
+			setInstaller(&v1alpha1.Installer{Image: factoryHost + "/installer/" + schematicB + ":" + talosVersion})),
 		ways: []follow{{words: "set the annotation ichor.maesh.dev/retry of TalosCluster prod to a new value", do: func(w *world, _ string) {
 			w.expectUntouched("w-1")
 			w.annotateCluster(v1alpha1.AnnotationRetry, "1")

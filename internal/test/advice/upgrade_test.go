@@ -22,6 +22,14 @@ var upgradeStories = []story{
 		}},
 	},
 	{
+		name: "PendingAfterProviderUpgrade", told: configOf("w-1"), ends: applied("w-1"),
+		begin: booted("", talos.Image{}, useEarlierStatus, setPatch("{apiVersion: v1alpha1, kind: EnvironmentConfig, variables: {A: b}}")),
+		ways: []follow{{words: "set the annotation ichor.maesh.dev/retry of TalosCluster prod to a new value", do: func(w *world, _ string) {
+			w.expectUntouched("w-1")
+			w.annotateCluster(v1alpha1.AnnotationRetry, "1")
+		}}},
+	},
+	{
 		name:  "InstallerRefuses",
 		begin: upgrading(func(b *box) { b.Rejects = "the installer ended with exit code 2: machine configuration is invalid" }),
 		told:  configOf("w-1"), ends: runsTalos("w-1"),
@@ -124,6 +132,26 @@ func upgradeFromFirstRelease(w *world) {
 			w.t.Fatalf("the provider upgrade changed %s:\n%s", b.Name, w.state())
 		}
 	}
+}
+
+// useEarlierStatus gives each machine the status that a provider before v0.1.0 has written.
+func useEarlierStatus(w *world, _ string) {
+	for _, b := range w.Machines {
+		m := w.machine(b.Name)
+		m.Status.AtProvider.Image = nil
+		w.must(w.Status().Update(w.t.Context(), m))
+	}
+}
+
+func TestChangeAfterProviderUpgradeIsNotDeferred(t *testing.T) {
+	w := newWorld(t)
+	w.grown(1, "cp-1", "w-1")
+	useEarlierStatus(w, "")
+	w.wait(2)
+	w.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.Rollout.AcceptDowntime = true })
+	setPatch("machine: {env: {A: b}}")(w, "")
+	boots := w.box("w-1").Boots
+	w.await("w-1 has the change", func(w *world) bool { return w.box("w-1").Boots > boots && applied("w-1")(w) })
 }
 
 func TestNewVersionEndsDeferral(t *testing.T) {

@@ -262,10 +262,10 @@ var layout = map[string]layer{
 	},
 	"internal/controller/talosmachine/status": {
 		imports: []string{
-			"apis/reasons", "apis/v1alpha1", "internal/decide/deleteguard", "internal/decide/etcd", "internal/decide/facts",
-			"internal/decide/guard", "internal/decide/install", "internal/decide/rejoin", "internal/decide/step", "internal/decide/upgrade",
-			"internal/decide/volume", "internal/identify", "internal/imagefactory", "internal/kube/conditions", "internal/spec",
-			"internal/survey", "internal/survey/drift", "internal/talos",
+			"apis/reasons", "apis/v1alpha1", "internal/decide/configure", "internal/decide/deleteguard", "internal/decide/etcd",
+			"internal/decide/facts", "internal/decide/guard", "internal/decide/install", "internal/decide/rejoin",
+			"internal/decide/step", "internal/decide/upgrade", "internal/decide/volume", "internal/identify", "internal/imagefactory",
+			"internal/kube/conditions", "internal/spec", "internal/survey", "internal/survey/drift", "internal/talos",
 		},
 	},
 	"internal/controller/talosmachine/watch": {

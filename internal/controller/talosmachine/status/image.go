@@ -4,11 +4,19 @@ import (
 	"fmt"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/imagefactory"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
+
+// EndDeferral allows later changes of a machine that has no pending change after a provider upgrade.
+func EndDeferral(mg *v1alpha1.TalosMachine, c configure.Config, node facts.Known[facts.Node]) {
+	if n, known := node.Get(); known && !n.Outdated && configure.Verdict(c) == configure.InSync {
+		mg.Status.AtProvider.ChangesDeferred = false
+	}
+}
 
 // setImage records the running image. A member whose status has a Talos version but no image was last managed by an earlier
 // release, so the call must precede the update of that version.
@@ -16,11 +24,11 @@ func setImage(mg *v1alpha1.TalosMachine, c *v1alpha1.TalosCluster, o survey.Obse
 	at := &mg.Status.AtProvider
 	if at.Image == nil {
 		if at.Image = (&v1alpha1.ImageObservation{}); at.TalosVersion != "" && o.Live.Mode == facts.Configured {
-			at.Image.Deferral = spec.Deferral(c)
+			at.Image.Deferral, at.ChangesDeferred = spec.Deferral(c), true
 		}
 	}
 	if at.Image.Deferral != spec.Deferral(c) {
-		at.Image.Deferral = ""
+		at.Image.Deferral, at.ChangesDeferred = "", false
 	}
 	image, known := o.Image.Get()
 	if !known {

@@ -70,5 +70,5 @@ func MarkUnconfigured(mg *v1alpha1.TalosMachine) {
 	ClearKeyFailure(mg)
 	SetCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.NotApplied, "The machine is in maintenance mode and has no "+
 		"configuration")
-	mg.Status.AtProvider.Config = v1alpha1.MachineConfigObservation{}
+	mg.Status.AtProvider.Config, mg.Status.AtProvider.ChangesDeferred = v1alpha1.MachineConfigObservation{}, false
 }
