@@ -8,6 +8,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -82,12 +83,20 @@ func (e *E2E) claimReady(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := checkConverged(c); err != nil {
+		return err
+	}
+	return wants(c, topology.TypeClaimObserved, corev1.ConditionTrue, fmt.Sprintf("Generation %d", c.GetGeneration()))
+}
+
+// checkConverged requires the conditions of a ready claim that every release reports.
+func checkConverged(c *unstructured.Unstructured) error {
 	for _, kind := range []string{topology.TypeClusterReady, topology.TypeMachinesReady, topology.TypeMachinesUpToDate, "Ready"} {
 		if err := wants(c, kind, corev1.ConditionTrue); err != nil {
 			return err
 		}
 	}
-	return wants(c, topology.TypeClaimObserved, corev1.ConditionTrue, fmt.Sprintf("Generation %d", c.GetGeneration()))
+	return nil
 }
 
 // voters requires this number of healthy etcd voters, both in the cluster status and on the machines.

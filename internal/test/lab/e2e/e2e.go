@@ -38,17 +38,20 @@ const (
 	Recovery Part = "recovery"
 	// Domains uses a class with failure domains, addresses and disk images. Crossplane has the RBAC of its Helm chart.
 	Domains Part = "domains"
+	// Upgrade and UpgradeClass upgrade from the previous release during a removal, with listed machines and with VMs.
+	Upgrade      Part = "upgrade"
+	UpgradeClass Part = "upgrade-class"
 )
 
 // UsesVMs reports whether the machines of a part come from a class.
-func (p Part) UsesVMs() bool { return p == Class || p == Platform || p == Domains }
+func (p Part) UsesVMs() bool { return p == Class || p == Platform || p == Domains || p == UpgradeClass }
 
 // Machines returns the number of unconfigured machines that a part needs: the examples plus spares, or the largest claim.
 func Machines(part Part) int {
 	if part.UsesVMs() {
 		return 0
 	}
-	if part == Short || part == Practice || part == Recovery {
+	if part == Short || part == Practice || part == Recovery || part == Upgrade {
 		return 6
 	}
 	return slices.Max(sizes)
@@ -110,6 +113,10 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 		err = e.runDomains(ctx)
 	case Platform:
 		err = e.runPlatform(ctx)
+	case Upgrade:
+		err = e.runUpgrade(ctx)
+	case UpgradeClass:
+		err = e.runUpgradeWithClass(ctx)
 	default:
 		err = probe.RunChecks(ctx, "e2e", e.checks(o.Part), o.Out)
 	}

@@ -38,18 +38,20 @@ func TestManualInstallsOnlyReleaseFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands, err := parseInstallCommands(string(manual))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, args := range commands {
-		for i, arg := range args {
-			if arg == "-f" && !strings.HasPrefix(args[i+1], "dist/") {
-				t.Errorf("kubectl %s: %s is not a release file", args[0], args[i+1])
+	for _, heading := range []string{installHeading, upgradeHeading} {
+		commands, err := parseInstallCommands(string(manual), heading)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, args := range commands {
+			for i, arg := range args {
+				if arg == "-f" && !strings.HasPrefix(args[i+1], "dist/") {
+					t.Errorf("kubectl %s: %s is not a release file", args[0], args[i+1])
+				}
 			}
 		}
 	}
-	_, err = parseInstallCommands("# Install\n\n## Renamed\n\nkubectl get pkg\n")
+	_, err = parseInstallCommands("# Install\n\n## Renamed\n\nkubectl get pkg\n", installHeading)
 	complains(t, err, "no kubectl commands")
 }
 

@@ -61,17 +61,28 @@ func environment(part Part) map[string]func(netip.Addr) []string {
 	}
 }
 
-// install builds and pushes a release, and runs the install commands of the manual in the directory that contains the release.
+// The sections of docs/install.md whose commands the tests run.
+const (
+	installHeading = "## Install the packages"
+	upgradeHeading = "## Upgrade the provider"
+)
+
 func (e *E2E) install(ctx context.Context) error {
-	manual, err := os.ReadFile(filepath.Join(e.lab.Root(), "docs", "install.md"))
+	return e.installFrom(ctx, e.lab.Root(), version, installHeading)
+}
+
+// installFrom builds and pushes a release from a source tree. It then runs the commands of one section of that tree's manual, in the
+// directory that contains the release.
+func (e *E2E) installFrom(ctx context.Context, root, version, heading string) error {
+	manual, err := os.ReadFile(filepath.Join(root, "docs", "install.md")) //nolint:gosec // A page of the source tree.
 	if err != nil {
 		return fmt.Errorf("cannot read the manual: %w", err)
 	}
-	commands, err := parseInstallCommands(string(manual))
+	commands, err := parseInstallCommands(string(manual), heading)
 	if err != nil {
 		return err
 	}
-	if err := e.buildRelease(ctx); err != nil {
+	if err := e.buildRelease(ctx, root, version); err != nil {
 		return err
 	}
 	for _, args := range commands {
@@ -79,19 +90,22 @@ func (e *E2E) install(ctx context.Context) error {
 			return err
 		}
 	}
-	return e.await(ctx, "one healthy package of each kind exists", func(ctx context.Context) error {
+	return e.await(ctx, "one healthy package of each kind has the version "+version, func(ctx context.Context) error {
 		for _, kind := range []string{"Provider", "Function", "Configuration"} {
-			if _, err := e.installed(ctx, kind); err != nil {
+			p, err := e.installed(ctx, kind)
+			if err != nil {
 				return err
+			}
+			if is, _, _ := unstructured.NestedString(p.Object, "status", "currentIdentifier"); !strings.HasSuffix(is, ":"+version) {
+				return fmt.Errorf("the %s is %q", kind, is)
 			}
 		}
 		return nil
 	})
 }
 
-// parseInstallCommands returns the arguments of each kubectl command in the install section of docs/install.md.
-func parseInstallCommands(manual string) ([][]string, error) {
-	const heading = "## Install the packages"
+// parseInstallCommands returns the arguments of each kubectl command in a section of docs/install.md.
+func parseInstallCommands(manual, heading string) ([][]string, error) {
 	_, section, _ := strings.Cut(manual, "\n"+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
 	var commands [][]string

@@ -19,8 +19,8 @@ func (e *E2E) workDir() string { return filepath.Join(e.lab.Dir, "user") }
 // registry returns the registry and organization of the packages.
 func (e *E2E) registry() string { return e.crossplane.Registry.Address + "/" + organization }
 
-// buildRelease runs make release for the host platform, pushes the packages to the lab's registry, and extracts ichorctl.
-func (e *E2E) buildRelease(ctx context.Context) error {
+// buildRelease runs make release in a source tree for the host platform, pushes the packages to the lab's registry, and extracts ichorctl.
+func (e *E2E) buildRelease(ctx context.Context, root, version string) error {
 	releasing.Lock()
 	defer releasing.Unlock()
 	if err := os.MkdirAll(e.workDir(), 0o755); err != nil {
@@ -31,7 +31,7 @@ func (e *E2E) buildRelease(ctx context.Context) error {
 		{"-s", "release", dir, "VERSION=" + version, "REGISTRY=" + e.registry(), "PLATFORMS=" + runtime.GOOS + "/" + runtime.GOARCH},
 		{"-s", "release-push", dir},
 	} {
-		if _, err := e.run(ctx, e.lab.Root(), "", "make", args...); err != nil {
+		if _, err := e.run(ctx, root, "", "make", args...); err != nil {
 			return err
 		}
 	}
