@@ -3,6 +3,7 @@
 package machineclass
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -77,14 +78,7 @@ type Machine struct {
 
 // RenderVM returns the VM of a machine, without a name and a namespace.
 func (u *Use) RenderVM(m Machine) (map[string]any, error) {
-	template, variables := u.Class.Spec.VM.Template, u.machineVariables(m)
-	for _, f := range []addedField{versionField, domainField, addressField} {
-		if fields, ok := variables[f.variable].(map[string]any); ok && !f.reference.Match(template.Raw) {
-			delete(fields, f.name)
-		}
-	}
-
-	object, err := render(template, vmScope, variables)
+	object, err := render(u.Class.Spec.VM.Template, vmScope, u.vmVariables(m))
 	if err != nil {
 		return nil, fmt.Errorf("cannot render spec.vm.template of TalosMachineClass %q: %w", u.Class.GetName(), err)
 	}
@@ -122,27 +116,34 @@ func (u *Use) machineVariables(m Machine) map[string]any {
 	return all
 }
 
-// An addedField is a field that a variable did not have in earlier releases. A VM template gets it only if the template names it.
-// Otherwise a template that uses the whole variable would have another revision after a provider upgrade.
-type addedField struct {
-	variable, name string
-	// reference matches both a field selection and an index.
-	reference *regexp.Regexp
+// vmVariables omits the fields that the VM template cannot use. Earlier releases lacked them, so a template that uses a whole variable
+// would otherwise have another revision after a provider upgrade.
+func (u *Use) vmVariables(m Machine) map[string]any {
+	all, class := u.machineVariables(m), u.Class.Spec
+	machine, _ := all[varMachine].(map[string]any)
+	cluster, _ := all[varCluster].(map[string]any)
+
+	if len(class.FailureDomains) == 0 {
+		delete(machine, fieldDomain)
+	}
+
+	if len(class.Addresses) == 0 {
+		delete(machine, fieldAddress)
+	}
+
+	if !bytes.Contains(class.VM.Template.Raw, []byte(fieldVersion)) {
+		delete(cluster, fieldVersion)
+	}
+
+	return all
 }
 
-func newAddedField(variable, name string) addedField {
-	return addedField{variable, name, regexp.MustCompile(variable + `\s*(\.|\[)\W*` + name)}
-}
-
-var (
-	versionField = newAddedField(varCluster, fieldVersion)
-	domainField  = newAddedField(varMachine, fieldDomain)
-	addressField = newAddedField(varMachine, fieldAddress)
-)
+// versionReference matches both a field selection and an index.
+var versionReference = regexp.MustCompile(varCluster + `\s*(\.|\[)\W*` + fieldVersion)
 
 // HasImage reports whether the VMs of a class depend on the Talos version.
 func HasImage(class *v1alpha1.TalosMachineClass) bool {
-	return versionField.reference.Match(class.Spec.VM.Template.Raw)
+	return versionReference.Match(class.Spec.VM.Template.Raw)
 }
 
 // Revision returns a digest of a rendered VM and the name of its class. A VM whose revision changes is replaced, so the result must stay

@@ -98,8 +98,11 @@ func TestResolve(t *testing.T) {
 
 func TestRenderVM(t *testing.T) {
 	for name, tc := range map[string]struct{ template, parameters, want, wantErr string }{
-		"Variables":  {template: `'${cluster.namespace}/${machine.name}/${machine.role}/${machine.pool}'`, want: "team/prod-w-1/worker/w"},
-		"WholeMaps":  {template: `['${cluster}', '${machine}']`, want: "[{name: prod, namespace: team}, {name: prod-w-1, role: worker, pool: w}]"},
+		"Variables": {template: `'${cluster.namespace}/${machine.name}/${machine.role}/${machine.pool}'`, want: "team/prod-w-1/worker/w"},
+		"WholeMaps": {
+			template: `['${cluster}', '${machine}']`, want: "[{name: prod, namespace: team}, {name: prod-w-1, role: worker, pool: w}]",
+		},
+		"LineBreak":  {template: `"${cluster\n.talosVersion}"`, want: "''"},
 		"KeepsType":  {template: `['${params.cpus * 1024}', '${params.cpus > 1}', '${[params.zone]}']`, want: "[2048, true, [a]]"},
 		"InAString":  {template: `'${params.cpus * 1000000}Mi'`, want: "2000000Mi"},
 		"Braces":     {template: `"${{'a': '}', 'b': 'y'}[params.zone]}!"`, want: "'}!'"},
