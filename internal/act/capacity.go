@@ -20,7 +20,7 @@ const (
 // A capacity limits the running calls of a pool. No namespace can fill a pool.
 type capacity struct{ process, namespace, cluster int }
 
-// A snapshot or a copy holds one part of its upload in memory. docs/limitations.md lists these limits.
+// A snapshot or a copy holds one part of its upload in memory. docs/reference/limits.md lists these limits.
 var capacities = [...]capacity{
 	Steps: {64, 48, 48}, Pulls: {32, 24, 24}, Snapshots: {16, 4, 1}, Restores: {8, 2, 2}, Recoveries: {16, 8, 8},
 }

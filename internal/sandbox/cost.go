@@ -16,7 +16,7 @@ import (
 	"github.com/google/cel-go/interpreter"
 )
 
-// These limits apply to one evaluation. docs/limitations.md lists them.
+// These limits apply to one evaluation. docs/reference/limits.md lists them.
 const (
 	// maxSteps limits the evaluation steps, as cel-go counts them.
 	maxSteps = 1_000_000

@@ -35,7 +35,7 @@ func (c *comparison) readVolumes(ctx context.Context) error {
 	}
 	if err != nil {
 		config.Active = facts.Unknown[bool](err.Error())
-		return nil //nolint:nilerr // An unknown fact blocks the change, and the condition reports the cause.
+		return nil // An unknown fact blocks the change, and the condition reports the cause.
 	}
 	running, err := machineconfig.Volumes(c.actual.Active)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// Patches are tenant input, and all tenants share the process that parses them. docs/limitations.md lists these limits.
+// Patches are tenant input, and all tenants share the process that parses them. docs/reference/limits.md lists the limits.
 const (
 	// maxPatch is the size limit of a Secret, and maxPatches the limit for all patches of one machine.
 	maxPatch   = 1 << 20

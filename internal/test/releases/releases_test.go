@@ -23,7 +23,7 @@ type release struct {
 	writers []string
 	// renames are pairs of old and new text that adapt the writers to the internal names of the release.
 	renames []string
-	// apiBreaks are the incompatible Go API changes that a later release made and depends on. docs/install.md has the upgrade steps.
+	// apiBreaks are the incompatible Go API changes that a later release made and depends on. CHANGELOG.md has the upgrade steps.
 	apiBreaks []string
 }
 
