@@ -89,6 +89,12 @@ func Deferral(c *v1alpha1.TalosCluster) string {
 	return strings.TrimSpace(c.DesiredVersions().Talos + " " + c.GetAnnotations()[v1alpha1.AnnotationRetry])
 }
 
+// IsDeferred reports whether a value of Deferral still applies. A new Talos version or a new retry annotation ends the deferral.
+func IsDeferred(c *v1alpha1.TalosCluster, deferral string) bool {
+	version, retry, _ := strings.Cut(deferral, " ")
+	return deferral != "" && version == c.DesiredVersions().Talos && !v1alpha1.IsRetried(c.GetAnnotations(), retry)
+}
+
 // Schematic returns the schematic of a machine whose installer is specified by its customizations. m may be nil.
 func Schematic(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (imagefactory.Schematic, bool) {
 	return schematicOf(c.Spec.ForProvider.Installer.Merge(ownInstaller(m)))

@@ -11,8 +11,13 @@ import (
 // cordoned for a failed change, releases the lock and is uncordoned, because another machine may have received a change since.
 func (h change) awaitOrder() step.Decision {
 	node, _ := h.Machine.Node.Get()
-	if (h.c.Last.IsOpen() || h.Machine.Config.Unverified) && (h.c.Underway || node.OwnCordon) && !h.c.defersSending() {
-		return nil
+	if (h.c.Last.IsOpen() || h.Machine.Config.Unverified) && (h.c.Underway || node.OwnCordon) {
+		if !h.c.defersSending() {
+			return nil
+		}
+		if h.WaitUntilHealthy() != nil {
+			return h.checkOrder() // An unhealthy machine keeps its lock and its cordon.
+		}
 	}
 	wait, ok := h.checkOrder().(step.Wait)
 	if !ok {
@@ -38,5 +43,5 @@ func (h change) checkOrder() step.Decision {
 // defersSending reports whether a change in progress must stop after a provider upgrade, because the machine does not have it. For example,
 // Talos may have reverted a try that now needs a reboot. An installer that may be running is always followed to its end.
 func (c Config) defersSending() bool {
-	return c.IsDeferred && c.IsPending() && !c.Last.IsOpenUpgrade()
+	return c.IsDeferred && c.IsPending() && (!c.IsUpgrade() || !c.Last.IsOpenUpgrade())
 }

@@ -229,6 +229,10 @@ var configs = map[string]Config{
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false), Change: "c1", Last: lastUpgrade,
 		Underway: true, Overdue: true,
 	},
+	"upgraded-and-unhealthy": {
+		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false), Change: "c1",
+		Last: Last{Change: "image", Talos: talos, NodeBefore: facts.NodeReady}, Underway: true, Overdue: true,
+	},
 	"other-kubelet":     kubelet(Last{}, false),
 	"draining":          kubelet(Last{Change: "c1", Started: true}, false),
 	"draining-for-long": kubelet(Last{Change: "c1", Started: true}, true),
@@ -254,6 +258,9 @@ func TestScenarios(t *testing.T) {
 		config.IsDeferred = isDeferred
 		decision := Next(f, target, config)
 		agrees(t, f, target, config, decision)
+		if wait, waits := decision.(step.Wait); waits && isDeferred {
+			return fmt.Sprintf("%s  keeps the lock: %t\n", fixture.Outcome(t, decision), wait.Lock == step.Keep)
+		}
 		act, ok := decision.(step.Act)
 		if !ok {
 			return fixture.Outcome(t, decision)

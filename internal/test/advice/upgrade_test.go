@@ -143,6 +143,15 @@ func useEarlierStatus(w *world, _ string) {
 	}
 }
 
+func TestRemovedRetryKeepsDeferral(t *testing.T) {
+	w := newWorld(t)
+	booted("", talos.Image{}, useEarlierStatus, setPatch("machine: {env: {A: b}}"))(w)
+	w.annotateCluster(v1alpha1.AnnotationRetry, "1")
+	w.expectUntouched("w-1")
+	w.editCluster(func(c *v1alpha1.TalosCluster) { delete(c.Annotations, v1alpha1.AnnotationRetry) })
+	w.expectUntouched("w-1")
+}
+
 func TestChangeAfterProviderUpgradeIsNotDeferred(t *testing.T) {
 	w := newWorld(t)
 	w.grown(1, "cp-1", "w-1")

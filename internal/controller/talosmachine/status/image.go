@@ -9,11 +9,14 @@ import (
 	"github.com/maesh/provider-ichor/internal/imagefactory"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/survey/drift"
 )
 
-// EndDeferral allows later changes of a machine that has no pending change after a provider upgrade.
-func EndDeferral(mg *v1alpha1.TalosMachine, c configure.Config, node facts.Known[facts.Node]) {
-	if n, known := node.Get(); known && !n.Outdated && configure.Verdict(c) == configure.InSync {
+// EndDeferral allows later changes of a machine that has no pending change after a provider upgrade. An upgrade that waits for its images
+// or for other machines is pending, although the configuration matches.
+func EndDeferral(mg *v1alpha1.TalosMachine, r drift.Result, node facts.Known[facts.Node]) {
+	awaitsUpgrade := r.Config.KeepsKubernetes || r.Config.UpgradeIsDue || r.KubeletNotice != ""
+	if n, known := node.Get(); known && !n.Outdated && !awaitsUpgrade && configure.Verdict(r.Config) == configure.InSync {
 		mg.Status.AtProvider.ChangesDeferred = false
 	}
 }
@@ -27,7 +30,7 @@ func setImage(mg *v1alpha1.TalosMachine, c *v1alpha1.TalosCluster, o survey.Obse
 			at.Image.Deferral, at.ChangesDeferred = spec.Deferral(c), true
 		}
 	}
-	if at.Image.Deferral != spec.Deferral(c) {
+	if !spec.IsDeferred(c, at.Image.Deferral) {
 		at.Image.Deferral, at.ChangesDeferred = "", false
 	}
 	image, known := o.Image.Get()
