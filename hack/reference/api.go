@@ -6,11 +6,16 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 
 	extv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/yaml"
+
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
 // A definition contains the fields that CRDs and XRDs have in common.
@@ -18,61 +23,99 @@ type definition struct {
 	Spec extv1.CustomResourceDefinitionSpec `json:"spec"`
 }
 
+// A kind is one version of a CRD or an XRD.
+type kind struct {
+	value
+	version string
+	scope   extv1.ResourceScope
+}
+
+const fieldTableHeader = "| Field | Type | Constraints | Description |\n|---|---|---|---|\n"
+
 // writeAPI documents every field of the CRDs and of the TalosTopology XRD.
 func writeAPI(w io.Writer) error {
 	crds, err := filepath.Glob("package/crds/*.yaml")
 	if err != nil {
 		return err
 	}
-	var kinds []extv1.CustomResourceDefinitionSpec
-	for _, name := range append([]string{"package/configuration/talostopology/definition.yaml"}, crds...) {
-		data, err := os.ReadFile(name)
+	scheme := runtime.NewScheme()
+	if err := v1alpha1.AddToScheme(scheme); err != nil {
+		return err
+	}
+	goTypes := scheme.KnownTypes(v1alpha1.SchemeGroupVersion)
+	goTypes[topology.KindTopology] = reflect.TypeFor[topology.TalosTopology]()
+	var kinds []kind
+	for _, file := range append([]string{"package/configuration/talostopology/definition.yaml"}, crds...) {
+		versions, err := readKinds(goTypes, file)
 		if err != nil {
 			return err
 		}
-		var d definition
-		if err := yaml.Unmarshal(data, &d); err != nil {
-			return fmt.Errorf("cannot parse %s: %w", name, err)
-		}
-		kinds = append(kinds, d.Spec)
+		kinds = append(kinds, versions...)
+	}
+	shared, err := findSharedTypes(kinds)
+	if err != nil {
+		return err
 	}
 	fmt.Fprint(w, "# API reference\n\n`kubectl explain` shows the same descriptions. "+
 		"XTalosTopology and TalosTopologyClaim have the same fields as TalosTopology.\n\n")
 	for _, k := range kinds {
-		fmt.Fprintf(w, "- [%s](#%s)\n", k.Names.Kind, strings.ToLower(k.Names.Kind))
+		fmt.Fprintf(w, "- %s\n", sectionLink(k.goType.Name()))
 	}
+	fmt.Fprint(w, "- [Shared types](#shared-types)\n")
 	for _, k := range kinds {
-		fmt.Fprintf(w, "\n## %s\n", k.Names.Kind)
-		for _, v := range k.Versions {
-			schema := *v.Schema.OpenAPIV3Schema
-			fmt.Fprintf(w, "\nAPI version: `%s/%s`. Scope: %s.\n\n%s\n\n", k.Group, v.Name, k.Scope, tableCell(schema.Description))
-			fmt.Fprint(w, "| Field | Type | Constraints | Description |\n|---|---|---|---|\n")
-			for _, common := range []string{"apiVersion", "kind", "metadata"} {
-				delete(schema.Properties, common)
-			}
-			writeFields(w, "", schema)
-		}
+		fmt.Fprintf(w, "\n## %s\n\nAPI version: `%s`. Scope: %s.\n\n%s\n\n%s", k.goType.Name(), k.version, k.scope,
+			tableCell(k.schema.Description), fieldTableHeader)
+		shared.writeFields(w, "", k.value)
+	}
+	fmt.Fprint(w, "\n## Shared types\n\nSeveral fields have each of these types.\n")
+	for _, name := range slices.Sorted(maps.Keys(shared)) {
+		fmt.Fprintf(w, "\n### %s\n\n%s", name, fieldTableHeader)
+		shared.writeFields(w, "", shared[name])
 	}
 	return nil
 }
 
-// writeFields writes one table row for each field of an object, followed by the rows of its nested fields.
-func writeFields(w io.Writer, prefix string, object extv1.JSONSchemaProps) {
-	for _, name := range slices.Sorted(maps.Keys(object.Properties)) {
-		field := object.Properties[name]
-		fmt.Fprintf(w, "| `%s%s` | %s | %s | %s |\n", prefix, name, typeName(field),
-			tableCell(constraints(field, slices.Contains(object.Required, name))), tableCell(field.Description))
-		switch {
-		case name == "conditions": // conditions.md documents these.
-		case field.Items != nil:
-			writeFields(w, prefix+name+"[].", *field.Items.Schema)
-		case isMap(field):
-			writeFields(w, prefix+name+".<key>.", *field.AdditionalProperties.Schema)
-		default:
-			writeFields(w, prefix+name+".", field)
+// readKinds returns each version of the kind in a CRD or XRD file, without the fields that all Kubernetes objects have.
+func readKinds(goTypes map[string]reflect.Type, file string) ([]kind, error) {
+	data, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	var d definition
+	if err := yaml.Unmarshal(data, &d); err != nil {
+		return nil, fmt.Errorf("cannot parse %s: %w", file, err)
+	}
+	goType, ok := goTypes[d.Spec.Names.Kind]
+	if !ok {
+		return nil, fmt.Errorf("the kind in %s has no Go type", file)
+	}
+	var kinds []kind
+	for _, v := range d.Spec.Versions {
+		for _, common := range []string{"apiVersion", "kind", "metadata"} {
+			delete(v.Schema.OpenAPIV3Schema.Properties, common)
+		}
+		kinds = append(kinds, kind{value{*v.Schema.OpenAPIV3Schema, goType}, d.Spec.Group + "/" + v.Name, d.Spec.Scope})
+	}
+	return kinds, nil
+}
+
+// writeFields writes one table row for each field of an object. The rows of its nested fields follow, unless its type is shared.
+func (s sharedTypes) writeFields(w io.Writer, prefix string, object value) {
+	for name, field := range object.fields() {
+		nested, suffix := field.element()
+		fieldType := typeName(field.schema)
+		if s.has(nested) {
+			fieldType = strings.Replace(fieldType, "object", sectionLink(nested.goType.Name()), 1)
+		}
+		fmt.Fprintf(w, "| `%s%s` | %s | %s | %s |\n", prefix, name, fieldType,
+			tableCell(constraints(field.schema, slices.Contains(object.schema.Required, name))), tableCell(field.schema.Description))
+		if !s.has(nested) {
+			s.writeFields(w, prefix+name+suffix+".", nested)
 		}
 	}
 }
+
+func sectionLink(name string) string { return fmt.Sprintf("[%s](#%s)", name, strings.ToLower(name)) }
 
 func isMap(field extv1.JSONSchemaProps) bool {
 	return field.AdditionalProperties != nil && field.AdditionalProperties.Schema != nil

@@ -1,4 +1,4 @@
-// Command reference generates the pages in docs/reference from the source code, so that they cannot become outdated. Run it from the
+// Command reference generates most pages in docs/reference from the source code, so that they cannot become outdated. Run it from the
 // repository root, after the CRDs and XRDs are generated.
 package main
 
