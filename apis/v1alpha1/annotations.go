@@ -92,7 +92,7 @@ const (
 	AnnotationSavedPKI = Group + "/saved-pki"
 
 	// AnnotationDeferredUpgrade on the PKI Secret holds the Talos version and schematic that the spec had when the provider was upgraded
-	// from its first release, which did not upgrade Talos. No machine is upgraded to that build until you remove the annotation.
+	// from v0.0.1, which did not upgrade Talos. No machine is upgraded to that build until you remove the annotation.
 	AnnotationDeferredUpgrade = Group + "/deferred-upgrade"
 
 	// AnnotationClusterUID on the PKI Secret holds the UID of the TalosCluster that the Secret was created for.

@@ -6,7 +6,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 )
 
-// These constants are aliases of the condition reasons that the first release exported from this package.
+// These constants are aliases of the condition reasons that v0.0.1 exported from this package.
 //
 // Deprecated: Use the constants of package github.com/maesh/provider-ichor/apis/reasons.
 const (
