@@ -261,7 +261,12 @@ func structOf(o any, keepsInstaller bool) (*structpb.Struct, error) {
 	return structpb.NewStruct(withoutEmpty(m, keepsInstaller))
 }
 
-// withoutEmpty removes nulls, empty objects and empty lists. It can keep the installer, in which an empty list selects an image.
+// explicitEmpty has the objects whose presence has a meaning. Each one gets a field with its default value, so that Crossplane never applies
+// an empty object over one whose fields it owns.
+var explicitEmpty = map[string]map[string]any{"restoreFrom": {"snapshot": ""}, "skip": {"pods": []any{}}}
+
+// withoutEmpty removes nulls, empty lists, and empty objects that are not in explicitEmpty. It can keep the installer, in which an empty
+// list selects an image.
 func withoutEmpty(m map[string]any, keepsInstaller bool) map[string]any {
 	for key, value := range m {
 		switch v := value.(type) {
@@ -272,7 +277,12 @@ func withoutEmpty(m map[string]any, keepsInstaller bool) map[string]any {
 				delete(m, key)
 			}
 		case map[string]any:
-			if (key != "installer" || !keepsInstaller) && len(withoutEmpty(v, keepsInstaller)) == 0 {
+			if (key == "installer" && keepsInstaller) || len(withoutEmpty(v, keepsInstaller)) > 0 {
+				continue
+			}
+			if explicit, ok := explicitEmpty[key]; ok {
+				m[key] = explicit
+			} else {
 				delete(m, key)
 			}
 		}
