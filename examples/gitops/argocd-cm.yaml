@@ -32,12 +32,12 @@ data:
       return { status = status, message = c.reason .. ": " .. c.message }
     end
 
-    -- A removal with one of these reasons resumes automatically. Any other reason needs user action.
+    -- A removal with one of these reasons resumes automatically, or when its pause or hold ends. Any other reason needs user action.
     local waits = {
-      AwaitingMachines = true, AwaitingOtherMachines = true, AwaitingWorkers = true, ClusterTransitioning = true,
-      DrainBlocked = true, Held = true, MachineBusy = true, MoveVirtualIP = true, OutcomeUnknown = true,
-      WaitingForAbsence = true, WaitingForAPIServer = true, WaitingForCapacity = true, WaitingForLock = true,
-      WaitingForReset = true, WaitingForVolumes = true,
+      AwaitingMachines = true, AwaitingOtherMachines = true, AwaitingWorkers = true, CheckUnmet = true,
+      ClusterTransitioning = true, DrainBlocked = true, Held = true, MachineBusy = true, MoveVirtualIP = true,
+      OutcomeUnknown = true, RolloutPaused = true, WaitingForAbsence = true, WaitingForAPIServer = true,
+      WaitingForCapacity = true, WaitingForLock = true, WaitingForReset = true, WaitingForVolumes = true,
     }
     -- During a teardown, machines report a removal although their TalosMachines are not being deleted.
     if conditions.Removal ~= nil then

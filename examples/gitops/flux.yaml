@@ -58,9 +58,9 @@ spec:
           (c.type == 'Ready' && c.reason in ['DiskLost', 'InstallStalled']) ||
           (c.type == 'ConfigApplied' &&
             c.reason in ['ConfigRejected', 'MachineNotAllowed', 'Reverted', 'RolledBack', 'RolloutStopped', 'VersionDiffers']) ||
-          (c.type == 'Removal' && !(c.reason in ['AwaitingOtherMachines', 'AwaitingWorkers', 'ClusterTransitioning', 'DrainBlocked', 'Held',
-            'MachineBusy', 'MoveVirtualIP', 'OutcomeUnknown', 'WaitingForAbsence', 'WaitingForAPIServer', 'WaitingForCapacity',
-            'WaitingForLock', 'WaitingForReset', 'WaitingForVolumes']))))
+          (c.type == 'Removal' && !(c.reason in ['AwaitingOtherMachines', 'AwaitingWorkers', 'CheckUnmet', 'ClusterTransitioning',
+            'DrainBlocked', 'Held', 'MachineBusy', 'MoveVirtualIP', 'OutcomeUnknown', 'RolloutPaused', 'WaitingForAbsence',
+            'WaitingForAPIServer', 'WaitingForCapacity', 'WaitingForLock', 'WaitingForReset', 'WaitingForVolumes']))))
       current: >-
         !has(metadata.deletionTimestamp) &&
         status.conditions.exists(c, c.type == 'Ready' && c.status == 'True') &&

@@ -389,6 +389,7 @@ func TestRemovalWaitReasonsMapToHealth(t *testing.T) {
 		reasons.ClusterTransitioning, reasons.WaitingForLock, reasons.DrainBlocked, reasons.OutcomeUnknown,
 		reasons.WaitingForVolumes, reasons.Held, reasons.WaitingForAbsence, reasons.MachineBusy,
 		reasons.WaitingForReset, reasons.AwaitingWorkers, reasons.AwaitingOtherMachines, reasons.MoveVirtualIP, reasons.WaitingForAPIServer,
+		reasons.CheckUnmet, reasons.RolloutPaused,
 	}
 	needPeople := []xpv2.ConditionReason{
 		reasons.MachineUnreachable, reasons.DiskNotWiped, reasons.NodeUnknown, reasons.NotAllowed,
