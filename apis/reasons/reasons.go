@@ -94,7 +94,8 @@ const (
 	ForeignCluster = "ForeignCluster"
 	// IdentityMismatch means that the machine at the address has an unexpected SMBIOS UUID.
 	IdentityMismatch = "IdentityMismatch"
-	// DuplicateUUID means that two TalosMachines have the same SMBIOS UUID or address. Both are blocked.
+	// DuplicateUUID means that two TalosMachines have the same SMBIOS UUID or address. Both are blocked, but a new TalosMachine never
+	// blocks a machine that has joined its cluster.
 	DuplicateUUID = "DuplicateUUID"
 	// FingerprintMismatch means that the certificate served in maintenance mode does not match spec.forProvider.maintenanceFingerprint.
 	FingerprintMismatch = "FingerprintMismatch"

@@ -188,8 +188,8 @@ type RestoreParameters struct {
 	ClusterID string `json:"clusterID"`
 
 	// Snapshot is the name of the stored snapshot to restore. The provider always copies the etcd data of the control plane nodes to the
-	// store before it wipes them. Immutable. Default: the copy with the highest revision, or the latest stored snapshot if that is more
-	// recent or no copy is usable.
+	// store before it wipes them. Immutable. Default: the copy or stored snapshot with the most recent data. If that
+	// cannot be determined, the operation reports SnapshotAmbiguous.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	Snapshot string `json:"snapshot,omitempty"`

@@ -614,7 +614,7 @@ spec:
                           Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
                           EPHEMERAL are always wiped, because they contain keys and etcd data. Other volumes keep their data, with three exceptions that you
                           must list before a removal or reset starts: directory volumes, volumes whose keys all have lockToState, and, if you list META, all
-                          volumes on the system disk. Without META, the next configuration installs Talos again and overwrites that disk.
+                          volumes on the system disk. After META is wiped, the next configuration installs Talos again and overwrites that disk.
                         items:
                           maxLength: 253
                           type: string

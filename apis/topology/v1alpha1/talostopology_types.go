@@ -138,7 +138,8 @@ type ControlPlanes struct {
 	Settings `json:",inline"`
 
 	// From specifies a TalosMachineClass that creates VMs when fewer machines than count are listed. The machines are named cp-1, cp-2 and
-	// so on. If you reduce count, the most recently added machines are removed one at a time.
+	// so on. If you reduce count, machines are removed one at a time: outdated and unready machines first, then those in the most crowded
+	// failure domain, then the most recently added.
 	// +optional
 	From *ClassSource `json:"from,omitempty"`
 
@@ -170,7 +171,8 @@ type Pool struct {
 
 	// Replicas is the number of machines to run, from 0 to 512. Machines that are already in the cluster stay in it, and further machines
 	// join in list order. Unused machines remain in maintenance mode. If you reduce replicas, the provider drains and wipes the most
-	// recently added machines, one at a time, as for spec.removals. Required if from is set. Default: all listed machines.
+	// recently added machines, one at a time, as for spec.removals. With a class, outdated and unready machines go first, and then those
+	// in the most crowded failure domain. Required if from is set. Default: all listed machines.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=512

@@ -288,7 +288,8 @@ spec:
                   from:
                     description: |-
                       From specifies a TalosMachineClass that creates VMs when fewer machines than count are listed. The machines are named cp-1, cp-2 and
-                      so on. If you reduce count, the most recently added machines are removed one at a time.
+                      so on. If you reduce count, machines are removed one at a time: outdated and unready machines first, then those in the most crowded
+                      failure domain, then the most recently added.
                     properties:
                       class:
                         description: Class is the name of a TalosMachineClass. Required.
@@ -965,7 +966,7 @@ spec:
                                 Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
                                 EPHEMERAL are always wiped, because they contain keys and etcd data. Other volumes keep their data, with three exceptions that you
                                 must list before a removal or reset starts: directory volumes, volumes whose keys all have lockToState, and, if you list META, all
-                                volumes on the system disk. Without META, the next configuration installs Talos again and overwrites that disk.
+                                volumes on the system disk. After META is wiped, the next configuration installs Talos again and overwrites that disk.
                               items:
                                 maxLength: 253
                                 type: string
@@ -1104,7 +1105,7 @@ spec:
                           Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
                           EPHEMERAL are always wiped, because they contain keys and etcd data. Other volumes keep their data, with three exceptions that you
                           must list before a removal or reset starts: directory volumes, volumes whose keys all have lockToState, and, if you list META, all
-                          volumes on the system disk. Without META, the next configuration installs Talos again and overwrites that disk.
+                          volumes on the system disk. After META is wiped, the next configuration installs Talos again and overwrites that disk.
                         items:
                           maxLength: 253
                           type: string
@@ -2045,7 +2046,7 @@ spec:
                                   Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
                                   EPHEMERAL are always wiped, because they contain keys and etcd data. Other volumes keep their data, with three exceptions that you
                                   must list before a removal or reset starts: directory volumes, volumes whose keys all have lockToState, and, if you list META, all
-                                  volumes on the system disk. Without META, the next configuration installs Talos again and overwrites that disk.
+                                  volumes on the system disk. After META is wiped, the next configuration installs Talos again and overwrites that disk.
                                 items:
                                   maxLength: 253
                                   type: string
@@ -2177,7 +2178,8 @@ spec:
                       description: |-
                         Replicas is the number of machines to run, from 0 to 512. Machines that are already in the cluster stay in it, and further machines
                         join in list order. Unused machines remain in maintenance mode. If you reduce replicas, the provider drains and wipes the most
-                        recently added machines, one at a time, as for spec.removals. Required if from is set. Default: all listed machines.
+                        recently added machines, one at a time, as for spec.removals. With a class, outdated and unready machines go first, and then those
+                        in the most crowded failure domain. Required if from is set. Default: all listed machines.
                       maximum: 512
                       minimum: 0
                       type: integer
@@ -2197,7 +2199,7 @@ spec:
                             Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
                             EPHEMERAL are always wiped, because they contain keys and etcd data. Other volumes keep their data, with three exceptions that you
                             must list before a removal or reset starts: directory volumes, volumes whose keys all have lockToState, and, if you list META, all
-                            volumes on the system disk. Without META, the next configuration installs Talos again and overwrites that disk.
+                            volumes on the system disk. After META is wiped, the next configuration installs Talos again and overwrites that disk.
                           items:
                             maxLength: 253
                             type: string
