@@ -7,11 +7,13 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// The lists of Installer are pointers, because released programs may compare two Installers with ==.
+// The lists of Installer are pointers, because released programs may compare two Installers with ==. The struct is atomic, because
+// server-side apply never prunes an empty set such as extensions.
 
 // Installer selects the Talos installer image: by image reference, by Image Factory schematic ID, or by its customizations.
 // +kubebuilder:validation:XValidation:rule="(has(self.image) ? 1 : 0) + (has(self.schematic) ? 1 : 0) + (has(self.extensions) || has(self.kernelArgs) || has(self.overlay) ? 1 : 0) == 1",message="set exactly one of these: image, schematic, or any of extensions, kernelArgs and overlay"
 // +kubebuilder:validation:XValidation:rule="!has(self.factory) || has(self.image) || has(self.schematic)",message="factory requires schematic. For extensions, kernelArgs and overlay, an administrator sets imageFactory in a ClusterProviderConfig"
+// +structType=atomic
 type Installer struct {
 	// Image is the full reference of the installer image, with a tag or digest. If you change it without changing the Talos version, running
 	// machines are upgraded only if the reference contains a schematic ID. The provider cannot compare other images, so they take effect

@@ -349,6 +349,7 @@ spec:
                             hexadecimal digits'
                           rule: self.matches('^[0-9a-f]{64}$')
                     type: object
+                    x-kubernetes-map-type: atomic
                     x-kubernetes-validations:
                     - message: 'set exactly one of these: image, schematic, or any
                         of extensions, kernelArgs and overlay'

@@ -20,8 +20,12 @@ type TalosTopology struct {
 	Status TalosTopologyStatus `json:"status,omitempty"`
 }
 
+// Crossplane copies a claim to its composite with server-side apply. If that prunes the last field of an object, the API server stores null
+// and then refuses the write. Each object that may be empty is therefore atomic. The rollout has a default instead, so that a pause can
+// have its own field manager.
+
 // A TalosTopologySpec defines the desired state of a cluster and its machines.
-// +kubebuilder:validation:XValidation:rule="has(self.secretsRef) == has(oldSelf.secretsRef) && (!has(self.secretsRef) || self.secretsRef == oldSelf.secretsRef)",message="spec.secretsRef is immutable: a cluster keeps the PKI that it was created with"
+// +kubebuilder:validation:XValidation:rule="has(self.secretsRef) == has(oldSelf.secretsRef) && (!has(self.secretsRef) || (self.secretsRef.name == oldSelf.secretsRef.name && self.secretsRef.key == oldSelf.secretsRef.key))",message="spec.secretsRef is immutable: a cluster keeps the PKI that it was created with"
 // +kubebuilder:validation:XValidation:rule="!has(oldSelf.network) || (has(self.network) && self.network == oldSelf.network)",message="spec.network is immutable once set: Kubernetes cannot change its networks in place"
 // +kubebuilder:validation:XValidation:rule="has(self.endpoint) || (has(self.controlPlanes) && has(self.controlPlanes.from))",message="endpoint must be set: the https URL of the Kubernetes API of the cluster, such as https://192.0.2.10:6443"
 // +kubebuilder:validation:XValidation:rule="has(self.versions) || (has(self.controlPlanes) && has(self.controlPlanes.from))",message="versions.talos and versions.kubernetes must be set, such as v1.13.9 and v1.35.4"
@@ -87,6 +91,7 @@ type TalosTopologySpec struct {
 	// RestoreFrom bootstraps the cluster from an etcd snapshot, for example after all control plane nodes were lost. The topology must have
 	// the namespace, the name and the PKI (secretsRef) of the original cluster. Default: etcd starts empty.
 	// +optional
+	// +structType=atomic
 	RestoreFrom *v1alpha1.SnapshotReference `json:"restoreFrom,omitempty"`
 
 	// Credentials lists additional client credentials with limited rights. The provider publishes each entry in its own Secret and renews
@@ -105,6 +110,7 @@ type TalosTopologySpec struct {
 	// of at most 1024 characters, and is not confidential.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
+	// +mapType=atomic
 	Vars map[string]string `json:"vars,omitempty"`
 
 	// ConfigPatches are applied in order to the generated configuration of the machines in their scope.
@@ -115,6 +121,7 @@ type TalosTopologySpec struct {
 	// Rollout controls when and how fast spec changes are applied to the machines. The provider updates the control plane nodes one at a
 	// time, then one worker, then the remaining workers. The rollout stops at the first machine that fails its health checks.
 	// +optional
+	// +kubebuilder:default={}
 	Rollout v1alpha1.Rollout `json:"rollout,omitzero"`
 
 	// ProviderConfigRef references the provider config of the cluster and its machines: a ProviderConfig in the namespace of the cluster, or
@@ -205,6 +212,7 @@ type Source struct {
 
 	// Selector restricts which inventory machines the pool uses. Default: any machine.
 	// +optional
+	// +structType=atomic
 	Selector *Selector `json:"selector,omitempty"`
 
 	// Class is the name of a TalosMachineClass. Its machines are named after the pool, such as workers-1. Required unless inventory is set.
@@ -217,6 +225,7 @@ type Source struct {
 	// the class.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=32
+	// +mapType=atomic
 	Parameters *map[string]intstr.IntOrString `json:"parameters,omitempty"`
 }
 
@@ -245,12 +254,14 @@ type Settings struct {
 	// Node specifies the labels, annotations and taints of the Kubernetes Node. Values on a machine are merged with those of its pool or
 	// controlPlanes.
 	// +optional
+	// +structType=atomic
 	Node *v1alpha1.MachineNode `json:"node,omitempty"`
 
 	// Vars defines variables for the patches that set substitute. A variable of a machine replaces that of its pool or controlPlanes,
 	// which replaces that of spec.vars.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
+	// +mapType=atomic
 	Vars map[string]string `json:"vars,omitempty"`
 
 	// ConfigPatches are applied to the machine configuration in order: first those of the cluster, then those of the pool or controlPlanes,
@@ -262,15 +273,18 @@ type Settings struct {
 	// Drain configures how the Node is drained before a removal or a reboot. The value on a machine replaces that of its pool or
 	// controlPlanes.
 	// +optional
+	// +structType=atomic
 	Drain *v1alpha1.MachineDrain `json:"drain,omitempty"`
 
 	// Reset configures which volumes are wiped when a machine is removed. The value on a machine replaces that of its pool or controlPlanes.
 	// +optional
+	// +structType=atomic
 	Reset *v1alpha1.MachineReset `json:"reset,omitempty"`
 
 	// Unreachable configures how a removal handles an unreachable machine. The value on a machine replaces that of its pool or
 	// controlPlanes.
 	// +optional
+	// +structType=atomic
 	Unreachable *v1alpha1.MachineUnreachable `json:"unreachable,omitempty"`
 }
 

@@ -285,6 +285,7 @@ spec:
                           rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$')
                             && duration(self) > duration('0s')
                     type: object
+                    x-kubernetes-map-type: atomic
                   from:
                     description: |-
                       From specifies a TalosMachineClass that creates VMs when fewer machines than count are listed. The machines are named cp-1, cp-2 and
@@ -307,6 +308,7 @@ spec:
                           the class.
                         maxProperties: 32
                         type: object
+                        x-kubernetes-map-type: atomic
                     required:
                     - class
                     type: object
@@ -485,6 +487,7 @@ spec:
                             hexadecimal digits'
                           rule: self.matches('^[0-9a-f]{64}$')
                     type: object
+                    x-kubernetes-map-type: atomic
                     x-kubernetes-validations:
                     - message: 'set exactly one of these: image, schematic, or any
                         of extensions, kernelArgs and overlay'
@@ -646,6 +649,7 @@ spec:
                                 rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
                               type: string
                           type: object
+                          x-kubernetes-map-type: atomic
                         hardwareAddress:
                           description: |-
                             HardwareAddress pins the machine to the permanent MAC address of one of its network interfaces, in addition to its UUID. Default: the
@@ -852,6 +856,7 @@ spec:
                                   lowercase hexadecimal digits'
                                 rule: self.matches('^[0-9a-f]{64}$')
                           type: object
+                          x-kubernetes-map-type: atomic
                           x-kubernetes-validations:
                           - message: 'set exactly one of these: image, schematic,
                               or any of extensions, kernelArgs and overlay'
@@ -950,6 +955,7 @@ spec:
                               type: array
                               x-kubernetes-list-type: atomic
                           type: object
+                          x-kubernetes-map-type: atomic
                         reset:
                           description: Reset configures which volumes are wiped when
                             a machine is removed. The value on a machine replaces
@@ -980,6 +986,7 @@ spec:
                               type: array
                               x-kubernetes-list-type: set
                           type: object
+                          x-kubernetes-map-type: atomic
                         unreachable:
                           description: |-
                             Unreachable configures how a removal handles an unreachable machine. The value on a machine replaces that of its pool or
@@ -997,6 +1004,7 @@ spec:
                               - message: must be Wait or RemoveMember
                                 rule: self in ['Wait', 'RemoveMember']
                           type: object
+                          x-kubernetes-map-type: atomic
                         uuid:
                           description: 'UUID pins the machine to its SMBIOS UUID.
                             Default: the UUID that the machine reports when it receives
@@ -1017,6 +1025,7 @@ spec:
                             which replaces that of spec.vars.
                           maxProperties: 64
                           type: object
+                          x-kubernetes-map-type: atomic
                         zone:
                           description: Zone sets the topology.kubernetes.io/zone label
                             of the machine's Node.
@@ -1089,6 +1098,7 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                     type: object
+                    x-kubernetes-map-type: atomic
                   reset:
                     description: Reset configures which volumes are wiped when a machine
                       is removed. The value on a machine replaces that of its pool
@@ -1119,6 +1129,7 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                     type: object
+                    x-kubernetes-map-type: atomic
                   unreachable:
                     description: |-
                       Unreachable configures how a removal handles an unreachable machine. The value on a machine replaces that of its pool or
@@ -1136,6 +1147,7 @@ spec:
                         - message: must be Wait or RemoveMember
                           rule: self in ['Wait', 'RemoveMember']
                     type: object
+                    x-kubernetes-map-type: atomic
                   vars:
                     additionalProperties:
                       type: string
@@ -1144,6 +1156,7 @@ spec:
                       which replaces that of spec.vars.
                     maxProperties: 64
                     type: object
+                    x-kubernetes-map-type: atomic
                 type: object
                 x-kubernetes-validations:
                 - message: 'install must be set: in spec.controlPlanes, or for each
@@ -1307,6 +1320,7 @@ spec:
                         hexadecimal digits'
                       rule: self.matches('^[0-9a-f]{64}$')
                 type: object
+                x-kubernetes-map-type: atomic
                 x-kubernetes-validations:
                 - message: 'set exactly one of these: image, schematic, or any of
                     extensions, kernelArgs and overlay'
@@ -1513,6 +1527,7 @@ spec:
                             rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
                           type: string
                       type: object
+                      x-kubernetes-map-type: atomic
                     from:
                       description: |-
                         From supplies machines when the pool lists fewer machines than replicas. A TalosInventory supplies free, approved machines, which
@@ -1543,6 +1558,7 @@ spec:
                             the class.
                           maxProperties: 32
                           type: object
+                          x-kubernetes-map-type: atomic
                         selector:
                           description: 'Selector restricts which inventory machines
                             the pool uses. Default: any machine.'
@@ -1555,6 +1571,7 @@ spec:
                               maxProperties: 32
                               type: object
                           type: object
+                          x-kubernetes-map-type: atomic
                       type: object
                     install:
                       description: |-
@@ -1679,6 +1696,7 @@ spec:
                           maxLength: 512
                           type: string
                       type: object
+                      x-kubernetes-map-type: atomic
                     machines:
                       description: Machines lists the machines of the pool. Required
                         unless from is set.
@@ -1816,6 +1834,7 @@ spec:
                                   rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
                                 type: string
                             type: object
+                            x-kubernetes-map-type: atomic
                           hardwareAddress:
                             description: |-
                               HardwareAddress pins the machine to the permanent MAC address of one of its network interfaces, in addition to its UUID. Default: the
@@ -1961,6 +1980,7 @@ spec:
                                 maxLength: 512
                                 type: string
                             type: object
+                            x-kubernetes-map-type: atomic
                           maintenanceAddress:
                             description: |-
                               MaintenanceAddress is where the Talos API responds in maintenance mode, before the machine is configured and after it is reset. Set
@@ -2030,6 +2050,7 @@ spec:
                                 type: array
                                 x-kubernetes-list-type: atomic
                             type: object
+                            x-kubernetes-map-type: atomic
                           reset:
                             description: Reset configures which volumes are wiped
                               when a machine is removed. The value on a machine replaces
@@ -2054,6 +2075,7 @@ spec:
                                 type: array
                                 x-kubernetes-list-type: set
                             type: object
+                            x-kubernetes-map-type: atomic
                           unreachable:
                             description: |-
                               Unreachable configures how a removal handles an unreachable machine. The value on a machine replaces that of its pool or
@@ -2068,6 +2090,7 @@ spec:
                                 maxLength: 253
                                 type: string
                             type: object
+                            x-kubernetes-map-type: atomic
                           uuid:
                             description: 'UUID pins the machine to its SMBIOS UUID.
                               Default: the UUID that the machine reports when it receives
@@ -2082,6 +2105,7 @@ spec:
                               which replaces that of spec.vars.
                             maxProperties: 64
                             type: object
+                            x-kubernetes-map-type: atomic
                           zone:
                             description: Zone sets the topology.kubernetes.io/zone
                               label of the machine's Node.
@@ -2152,6 +2176,7 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                       type: object
+                      x-kubernetes-map-type: atomic
                     repair:
                       description: 'Repair replaces dead workers automatically, one
                         at a time. It requires from.class. Default: no repairs.'
@@ -2207,6 +2232,7 @@ spec:
                           type: array
                           x-kubernetes-list-type: set
                       type: object
+                      x-kubernetes-map-type: atomic
                     unreachable:
                       description: |-
                         Unreachable configures how a removal handles an unreachable machine. The value on a machine replaces that of its pool or
@@ -2221,6 +2247,7 @@ spec:
                           maxLength: 253
                           type: string
                       type: object
+                      x-kubernetes-map-type: atomic
                     vars:
                       additionalProperties:
                         type: string
@@ -2229,6 +2256,7 @@ spec:
                         which replaces that of spec.vars.
                       maxProperties: 64
                       type: object
+                      x-kubernetes-map-type: atomic
                   required:
                   - name
                   type: object
@@ -2300,7 +2328,9 @@ spec:
                     maxLength: 253
                     type: string
                 type: object
+                x-kubernetes-map-type: atomic
               rollout:
+                default: {}
                 description: |-
                   Rollout controls when and how fast spec changes are applied to the machines. The provider updates the control plane nodes one at a
                   time, then one worker, then the remaining workers. The rollout stops at the first machine that fails its health checks.
@@ -2531,6 +2561,7 @@ spec:
                   of at most 1024 characters, and is not confidential.
                 maxProperties: 64
                 type: object
+                x-kubernetes-map-type: atomic
               versions:
                 description: |-
                   Versions specifies the desired Talos and Kubernetes versions. Raising a version starts a rolling upgrade. Required unless
@@ -2563,7 +2594,8 @@ spec:
             - message: 'spec.secretsRef is immutable: a cluster keeps the PKI that
                 it was created with'
               rule: has(self.secretsRef) == has(oldSelf.secretsRef) && (!has(self.secretsRef)
-                || self.secretsRef == oldSelf.secretsRef)
+                || (self.secretsRef.name == oldSelf.secretsRef.name && self.secretsRef.key
+                == oldSelf.secretsRef.key))
             - message: 'spec.network is immutable once set: Kubernetes cannot change
                 its networks in place'
               rule: '!has(oldSelf.network) || (has(self.network) && self.network ==

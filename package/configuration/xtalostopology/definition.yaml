@@ -299,6 +299,7 @@ spec:
                           rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$')
                             && duration(self) > duration('0s')
                     type: object
+                    x-kubernetes-map-type: atomic
                   from:
                     description: |-
                       From specifies a TalosMachineClass that creates VMs when fewer machines than count are listed. The machines are named cp-1, cp-2 and
@@ -321,6 +322,7 @@ spec:
                           the class.
                         maxProperties: 32
                         type: object
+                        x-kubernetes-map-type: atomic
                     required:
                     - class
                     type: object
@@ -499,6 +501,7 @@ spec:
                             hexadecimal digits'
                           rule: self.matches('^[0-9a-f]{64}$')
                     type: object
+                    x-kubernetes-map-type: atomic
                     x-kubernetes-validations:
                     - message: 'set exactly one of these: image, schematic, or any
                         of extensions, kernelArgs and overlay'
@@ -660,6 +663,7 @@ spec:
                                 rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
                               type: string
                           type: object
+                          x-kubernetes-map-type: atomic
                         hardwareAddress:
                           description: |-
                             HardwareAddress pins the machine to the permanent MAC address of one of its network interfaces, in addition to its UUID. Default: the
@@ -866,6 +870,7 @@ spec:
                                   lowercase hexadecimal digits'
                                 rule: self.matches('^[0-9a-f]{64}$')
                           type: object
+                          x-kubernetes-map-type: atomic
                           x-kubernetes-validations:
                           - message: 'set exactly one of these: image, schematic,
                               or any of extensions, kernelArgs and overlay'
@@ -964,6 +969,7 @@ spec:
                               type: array
                               x-kubernetes-list-type: atomic
                           type: object
+                          x-kubernetes-map-type: atomic
                         reset:
                           description: Reset configures which volumes are wiped when
                             a machine is removed. The value on a machine replaces
@@ -994,6 +1000,7 @@ spec:
                               type: array
                               x-kubernetes-list-type: set
                           type: object
+                          x-kubernetes-map-type: atomic
                         unreachable:
                           description: |-
                             Unreachable configures how a removal handles an unreachable machine. The value on a machine replaces that of its pool or
@@ -1011,6 +1018,7 @@ spec:
                               - message: must be Wait or RemoveMember
                                 rule: self in ['Wait', 'RemoveMember']
                           type: object
+                          x-kubernetes-map-type: atomic
                         uuid:
                           description: 'UUID pins the machine to its SMBIOS UUID.
                             Default: the UUID that the machine reports when it receives
@@ -1031,6 +1039,7 @@ spec:
                             which replaces that of spec.vars.
                           maxProperties: 64
                           type: object
+                          x-kubernetes-map-type: atomic
                         zone:
                           description: Zone sets the topology.kubernetes.io/zone label
                             of the machine's Node.
@@ -1103,6 +1112,7 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                     type: object
+                    x-kubernetes-map-type: atomic
                   reset:
                     description: Reset configures which volumes are wiped when a machine
                       is removed. The value on a machine replaces that of its pool
@@ -1133,6 +1143,7 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                     type: object
+                    x-kubernetes-map-type: atomic
                   unreachable:
                     description: |-
                       Unreachable configures how a removal handles an unreachable machine. The value on a machine replaces that of its pool or
@@ -1150,6 +1161,7 @@ spec:
                         - message: must be Wait or RemoveMember
                           rule: self in ['Wait', 'RemoveMember']
                     type: object
+                    x-kubernetes-map-type: atomic
                   vars:
                     additionalProperties:
                       type: string
@@ -1158,6 +1170,7 @@ spec:
                       which replaces that of spec.vars.
                     maxProperties: 64
                     type: object
+                    x-kubernetes-map-type: atomic
                 type: object
                 x-kubernetes-validations:
                 - message: 'install must be set: in spec.controlPlanes, or for each
@@ -1321,6 +1334,7 @@ spec:
                         hexadecimal digits'
                       rule: self.matches('^[0-9a-f]{64}$')
                 type: object
+                x-kubernetes-map-type: atomic
                 x-kubernetes-validations:
                 - message: 'set exactly one of these: image, schematic, or any of
                     extensions, kernelArgs and overlay'
@@ -1527,6 +1541,7 @@ spec:
                             rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
                           type: string
                       type: object
+                      x-kubernetes-map-type: atomic
                     from:
                       description: |-
                         From supplies machines when the pool lists fewer machines than replicas. A TalosInventory supplies free, approved machines, which
@@ -1557,6 +1572,7 @@ spec:
                             the class.
                           maxProperties: 32
                           type: object
+                          x-kubernetes-map-type: atomic
                         selector:
                           description: 'Selector restricts which inventory machines
                             the pool uses. Default: any machine.'
@@ -1569,6 +1585,7 @@ spec:
                               maxProperties: 32
                               type: object
                           type: object
+                          x-kubernetes-map-type: atomic
                       type: object
                     install:
                       description: |-
@@ -1693,6 +1710,7 @@ spec:
                           maxLength: 512
                           type: string
                       type: object
+                      x-kubernetes-map-type: atomic
                     machines:
                       description: Machines lists the machines of the pool. Required
                         unless from is set.
@@ -1830,6 +1848,7 @@ spec:
                                   rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
                                 type: string
                             type: object
+                            x-kubernetes-map-type: atomic
                           hardwareAddress:
                             description: |-
                               HardwareAddress pins the machine to the permanent MAC address of one of its network interfaces, in addition to its UUID. Default: the
@@ -1975,6 +1994,7 @@ spec:
                                 maxLength: 512
                                 type: string
                             type: object
+                            x-kubernetes-map-type: atomic
                           maintenanceAddress:
                             description: |-
                               MaintenanceAddress is where the Talos API responds in maintenance mode, before the machine is configured and after it is reset. Set
@@ -2044,6 +2064,7 @@ spec:
                                 type: array
                                 x-kubernetes-list-type: atomic
                             type: object
+                            x-kubernetes-map-type: atomic
                           reset:
                             description: Reset configures which volumes are wiped
                               when a machine is removed. The value on a machine replaces
@@ -2068,6 +2089,7 @@ spec:
                                 type: array
                                 x-kubernetes-list-type: set
                             type: object
+                            x-kubernetes-map-type: atomic
                           unreachable:
                             description: |-
                               Unreachable configures how a removal handles an unreachable machine. The value on a machine replaces that of its pool or
@@ -2082,6 +2104,7 @@ spec:
                                 maxLength: 253
                                 type: string
                             type: object
+                            x-kubernetes-map-type: atomic
                           uuid:
                             description: 'UUID pins the machine to its SMBIOS UUID.
                               Default: the UUID that the machine reports when it receives
@@ -2096,6 +2119,7 @@ spec:
                               which replaces that of spec.vars.
                             maxProperties: 64
                             type: object
+                            x-kubernetes-map-type: atomic
                           zone:
                             description: Zone sets the topology.kubernetes.io/zone
                               label of the machine's Node.
@@ -2166,6 +2190,7 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                       type: object
+                      x-kubernetes-map-type: atomic
                     repair:
                       description: 'Repair replaces dead workers automatically, one
                         at a time. It requires from.class. Default: no repairs.'
@@ -2221,6 +2246,7 @@ spec:
                           type: array
                           x-kubernetes-list-type: set
                       type: object
+                      x-kubernetes-map-type: atomic
                     unreachable:
                       description: |-
                         Unreachable configures how a removal handles an unreachable machine. The value on a machine replaces that of its pool or
@@ -2235,6 +2261,7 @@ spec:
                           maxLength: 253
                           type: string
                       type: object
+                      x-kubernetes-map-type: atomic
                     vars:
                       additionalProperties:
                         type: string
@@ -2243,6 +2270,7 @@ spec:
                         which replaces that of spec.vars.
                       maxProperties: 64
                       type: object
+                      x-kubernetes-map-type: atomic
                   required:
                   - name
                   type: object
@@ -2314,7 +2342,9 @@ spec:
                     maxLength: 253
                     type: string
                 type: object
+                x-kubernetes-map-type: atomic
               rollout:
+                default: {}
                 description: |-
                   Rollout controls when and how fast spec changes are applied to the machines. The provider updates the control plane nodes one at a
                   time, then one worker, then the remaining workers. The rollout stops at the first machine that fails its health checks.
@@ -2545,6 +2575,7 @@ spec:
                   of at most 1024 characters, and is not confidential.
                 maxProperties: 64
                 type: object
+                x-kubernetes-map-type: atomic
               versions:
                 description: |-
                   Versions specifies the desired Talos and Kubernetes versions. Raising a version starts a rolling upgrade. Required unless
@@ -2577,7 +2608,8 @@ spec:
             - message: 'spec.secretsRef is immutable: a cluster keeps the PKI that
                 it was created with'
               rule: has(self.secretsRef) == has(oldSelf.secretsRef) && (!has(self.secretsRef)
-                || self.secretsRef == oldSelf.secretsRef)
+                || (self.secretsRef.name == oldSelf.secretsRef.name && self.secretsRef.key
+                == oldSelf.secretsRef.key))
             - message: 'spec.network is immutable once set: Kubernetes cannot change
                 its networks in place'
               rule: '!has(oldSelf.network) || (has(self.network) && self.network ==
