@@ -74,7 +74,8 @@ data:
       return health("Degraded", "Ready")
     end
     local failures = {
-      ConfigRejected = true, MachineNotAllowed = true, Reverted = true, RolledBack = true, RolloutStopped = true, VersionDiffers = true,
+      ConfigRejected = true, KeyNotEnrolled = true, LastKeyFailed = true, MachineNotAllowed = true, Reverted = true,
+      RolledBack = true, RolloutStopped = true, VersionDiffers = true,
     }
     for _, t in ipairs({ "ConfigApplied", "RolledOut" }) do
       if because(t, failures) then

@@ -139,7 +139,7 @@ func upToDate(in *Input, p Plan) *fnv1.Condition {
 // updateFailures are the reasons of ConfigApplied that persist until a user acts.
 var updateFailures = []string{
 	reasons.ConfigRejected, reasons.DiskLost, reasons.MachineNotAllowed, reasons.Reverted, reasons.RolledBack, reasons.VersionDiffers,
-	reasons.RolloutStopped,
+	reasons.RolloutStopped, reasons.KeyNotEnrolled, reasons.LastKeyFailed,
 }
 
 func (p Planned) hasFailedUpdate() bool {

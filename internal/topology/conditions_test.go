@@ -108,6 +108,8 @@ func TestUpToDateReason(t *testing.T) {
 		"RolledBack":            {rolling, planner.Condition{Status: "False", Reason: reasons.RolledBack}, "UpdateFailed"},
 		"RolloutStopped":        {rolling, planner.Condition{Status: "False", Reason: "RolloutStopped"}, "UpdateFailed"},
 		"ConfigRejected":        {rolling, planner.Condition{Status: "False", Reason: reasons.ConfigRejected}, "UpdateFailed"},
+		"KeyNotEnrolled":        {rolling, planner.Condition{Status: "False", Reason: reasons.KeyNotEnrolled}, "UpdateFailed"},
+		"LastKeyFailed":         {rolling, planner.Condition{Status: "False", Reason: reasons.LastKeyFailed}, "UpdateFailed"},
 		"DiskLost":              {rolling, planner.Condition{Status: "False", Reason: reasons.DiskLost}, "UpdateFailed"},
 		"FixNotComposedYet":     {observedRollout{yes, 1, 2, 0}, reverted, "Behind"},
 		"FixNotObservedYet":     {observedRollout{yes, 2, 1, 0}, reverted, "Behind"},

@@ -134,7 +134,7 @@ const (
 	ReasonAwaitingRemoval = "AwaitingRemoval"
 	// ReasonAwaitingAdditions means that a listed machine has not joined yet. Machines are added before any are removed.
 	ReasonAwaitingAdditions = "AwaitingAdditions"
-	// ReasonAwaitingCluster means that the cluster is not in a stable state.
+	// ReasonAwaitingCluster means that the cluster is paused, or is not in a stable state.
 	ReasonAwaitingCluster = "AwaitingCluster"
 	// ReasonAwaitingVerdict means that the TalosMachine does not report yet whether it can be removed.
 	ReasonAwaitingVerdict = "AwaitingVerdict"

@@ -184,6 +184,8 @@ func checkRemovable(m *Machine) *wait {
 	switch {
 	case r.True(), r.False() && r.Reason == reasons.NotAllowed:
 		return nil
+	case r.False() && r.Reason == reasons.RolloutPaused:
+		return waitFor(ReasonAwaitingCluster, "%s", r.Message)
 	case r.False():
 		return waitFor(ReasonRefused, "%s: %s", r.Reason, r.Message)
 	}

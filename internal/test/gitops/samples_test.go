@@ -295,6 +295,7 @@ func rolloutSamples() map[string]sample {
 		{cluster, "RolledOut", []xpv2.ConditionReason{reasons.Reverted, reasons.VersionDiffers, "RolloutStopped"}},
 		{cluster, "Ready", []xpv2.ConditionReason{"EtcdSplit", reasons.EtcdAlarm, reasons.PKIMissing}},
 		{machine, "ConfigApplied", []xpv2.ConditionReason{reasons.Reverted, reasons.RolledBack, "RolloutStopped", reasons.MachineNotAllowed}},
+		{machine, "ConfigApplied", []xpv2.ConditionReason{reasons.KeyNotEnrolled, reasons.LastKeyFailed}},
 		{machine, "Ready", []xpv2.ConditionReason{reasons.DiskLost, reasons.InstallStalled}},
 	} {
 		for _, reason := range failure.reasons {
