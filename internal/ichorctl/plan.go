@@ -74,9 +74,9 @@ func (c *Call) newPlanOperationCommand(kind v1alpha1.OperationKind) *cobra.Comma
 	op, output, role := &v1alpha1.TalosOperation{}, "", ""
 	op.Spec.Kind = kind
 	name := strings.TrimPrefix(strings.ToLower(string(kind)), "etcd")
-	exampleRole := v1alpha1.RoleWorker
+	exampleRole, exampleMachines := v1alpha1.RoleWorker, "prod-worker-1 prod-worker-2"
 	if kind == v1alpha1.OperationDefragment {
-		exampleRole = v1alpha1.RoleControlPlane
+		exampleRole, exampleMachines = v1alpha1.RoleControlPlane, "prod-cp-1 prod-cp-2"
 	}
 	cmd := &cobra.Command{
 		Use:   fmt.Sprintf("%[1]s <machine>... | %[1]s <cluster> --role=%[2]s", name, exampleRole),
@@ -85,7 +85,7 @@ func (c *Call) newPlanOperationCommand(kind v1alpha1.OperationKind) *cobra.Comma
 			"The output shows the order of the machines and the steps for each machine. For an operation that drains Nodes, it also lists\n" +
 			"the pods that would block the drain.\n\n" +
 			planExitCodes,
-		Example: fmt.Sprintf("  %[1]s plan %[2]s prod-cp-1 prod-cp-2\n  %[1]s plan %[2]s prod --role=%[3]s", c.Name, name, exampleRole),
+		Example: fmt.Sprintf("  %[1]s plan %[2]s %[3]s\n  %[1]s plan %[2]s prod --role=%[4]s", c.Name, name, exampleMachines, exampleRole),
 		Args:    cobra.MinimumNArgs(1), ValidArgsFunction: c.completeNames(machines),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkRole(role); err != nil {
