@@ -200,9 +200,11 @@ type DiskSelector struct {
 type MachineNode struct {
 	// Labels are added to the Node.
 	// +optional
+	// +nullable
 	Labels map[string]string `json:"labels,omitempty"`
 	// Annotations are added to the Node.
 	// +optional
+	// +nullable
 	Annotations map[string]string `json:"annotations,omitempty"`
 	// Taints are added to the Node. The effect must be NoSchedule, PreferNoSchedule or NoExecute.
 	// +optional

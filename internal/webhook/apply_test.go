@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -37,18 +38,40 @@ func TestApplyReplacesEarlierValue(t *testing.T) {
 			path := append([]string{"spec"}, tc.path...)
 			setYAML(t, o, "{name: pki}", "spec", "secretsRef")
 			var want any
-			for _, text := range []string{tc.before, tc.after} {
+			for _, text := range []string{tc.before, tc.after, tc.after} { // A nullable object is null until the next apply.
 				want = setYAML(t, o, text, path...)
 				expectAdmitted(t, apply(t, api, "apiextensions.crossplane.io/claim", o))
 			}
-			if err := api.Get(t.Context(), client.ObjectKeyFromObject(o), o); err != nil {
-				t.Fatal(err)
-			}
-			got, _, _ := unstructured.NestedFieldNoCopy(o.Object, path...)
-			if diff := cmp.Diff(want, got); diff != "" {
-				t.Errorf("-want, +got:\n%s", diff)
-			}
+			expectField(t, o, want, path)
 		})
+	}
+}
+
+// TestApplyKeepsKeysOfOtherManagers covers the maps in which a lost key would change machines or replace VMs.
+func TestApplyKeepsKeysOfOtherManagers(t *testing.T) {
+	for _, field := range []string{"vars", "controlPlanes.vars", "controlPlanes.node.labels", "controlPlanes.from.parameters"} {
+		ns, path := newNamespace(t), strings.Split("spec."+field, ".")
+		o := newTopology(t, topology.KindLegacyTopology, ns, ns, listed("cp-1", "192.0.2.11", false))
+		setYAML(t, o, "small", "spec", "controlPlanes", "from", "class")
+		setYAML(t, o, "{a: x}", path...)
+		expectAdmitted(t, apply(t, api, "apiextensions.crossplane.io/claim", o))
+		edited := o.DeepCopy()
+		want := setYAML(t, edited, "{a: x, b: x}", path...)
+		expectAdmitted(t, api.Patch(t.Context(), edited, client.MergeFrom(o), client.FieldOwner("ichorctl")))
+		expectAdmitted(t, apply(t, api, "apiextensions.crossplane.io/claim", o))
+		expectField(t, o, want, path)
+	}
+}
+
+// expectField compares a field of the stored object.
+func expectField(t *testing.T, o *unstructured.Unstructured, want any, path []string) {
+	t.Helper()
+	if err := api.Get(t.Context(), client.ObjectKeyFromObject(o), o); err != nil {
+		t.Fatal(err)
+	}
+	got, _, _ := unstructured.NestedFieldNoCopy(o.Object, path...)
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("%s: -want, +got:\n%s", strings.Join(path, "."), diff)
 	}
 }
 

@@ -552,11 +552,13 @@ spec:
                         additionalProperties:
                           type: string
                         description: Annotations are added to the Node.
+                        nullable: true
                         type: object
                       labels:
                         additionalProperties:
                           type: string
                         description: Labels are added to the Node.
+                        nullable: true
                         type: object
                       taints:
                         description: Taints are added to the Node. The effect must

@@ -38,7 +38,7 @@ type ClassSource struct {
 	// the class.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=32
-	// +mapType=atomic
+	// +nullable
 	Parameters *map[string]intstr.IntOrString `json:"parameters,omitempty"`
 }
 

@@ -21,8 +21,8 @@ type TalosTopology struct {
 }
 
 // Crossplane copies a claim to its composite with server-side apply. If that prunes the last field of an object, the API server stores null
-// and then refuses the write. Each object that may be empty is therefore atomic. The rollout has a default instead, so that a pause can
-// have its own field manager.
+// and then refuses the write. An object that may be empty is therefore nullable if null means the same, and atomic otherwise. The rollout
+// has a default, which replaces null.
 
 // A TalosTopologySpec defines the desired state of a cluster and its machines.
 // +kubebuilder:validation:XValidation:rule="has(self.secretsRef) == has(oldSelf.secretsRef) && (!has(self.secretsRef) || (self.secretsRef.name == oldSelf.secretsRef.name && self.secretsRef.key == oldSelf.secretsRef.key))",message="spec.secretsRef is immutable: a cluster keeps the PKI that it was created with"
@@ -110,7 +110,7 @@ type TalosTopologySpec struct {
 	// of at most 1024 characters, and is not confidential.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
-	// +mapType=atomic
+	// +nullable
 	Vars map[string]string `json:"vars,omitempty"`
 
 	// ConfigPatches are applied in order to the generated configuration of the machines in their scope.
@@ -225,7 +225,7 @@ type Source struct {
 	// the class.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=32
-	// +mapType=atomic
+	// +nullable
 	Parameters *map[string]intstr.IntOrString `json:"parameters,omitempty"`
 }
 
@@ -254,14 +254,14 @@ type Settings struct {
 	// Node specifies the labels, annotations and taints of the Kubernetes Node. Values on a machine are merged with those of its pool or
 	// controlPlanes.
 	// +optional
-	// +structType=atomic
+	// +nullable
 	Node *v1alpha1.MachineNode `json:"node,omitempty"`
 
 	// Vars defines variables for the patches that set substitute. A variable of a machine replaces that of its pool or controlPlanes,
 	// which replaces that of spec.vars.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
-	// +mapType=atomic
+	// +nullable
 	Vars map[string]string `json:"vars,omitempty"`
 
 	// ConfigPatches are applied to the machine configuration in order: first those of the cluster, then those of the pool or controlPlanes,

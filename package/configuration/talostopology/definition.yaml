@@ -307,8 +307,8 @@ spec:
                           Parameters sets the parameters that the class declares. A change replaces the affected VMs, one at a time. Default: the defaults of
                           the class.
                         maxProperties: 32
+                        nullable: true
                         type: object
-                        x-kubernetes-map-type: atomic
                     required:
                     - class
                     type: object
@@ -902,16 +902,19 @@ spec:
                           description: |-
                             Node specifies the labels, annotations and taints of the Kubernetes Node. Values on a machine are merged with those of its pool or
                             controlPlanes.
+                          nullable: true
                           properties:
                             annotations:
                               additionalProperties:
                                 type: string
                               description: Annotations are added to the Node.
+                              nullable: true
                               type: object
                             labels:
                               additionalProperties:
                                 type: string
                               description: Labels are added to the Node.
+                              nullable: true
                               type: object
                             taints:
                               description: Taints are added to the Node. The effect
@@ -955,7 +958,6 @@ spec:
                               type: array
                               x-kubernetes-list-type: atomic
                           type: object
-                          x-kubernetes-map-type: atomic
                         reset:
                           description: Reset configures which volumes are wiped when
                             a machine is removed. The value on a machine replaces
@@ -1024,8 +1026,8 @@ spec:
                             Vars defines variables for the patches that set substitute. A variable of a machine replaces that of its pool or controlPlanes,
                             which replaces that of spec.vars.
                           maxProperties: 64
+                          nullable: true
                           type: object
-                          x-kubernetes-map-type: atomic
                         zone:
                           description: Zone sets the topology.kubernetes.io/zone label
                             of the machine's Node.
@@ -1045,16 +1047,19 @@ spec:
                     description: |-
                       Node specifies the labels, annotations and taints of the Kubernetes Node. Values on a machine are merged with those of its pool or
                       controlPlanes.
+                    nullable: true
                     properties:
                       annotations:
                         additionalProperties:
                           type: string
                         description: Annotations are added to the Node.
+                        nullable: true
                         type: object
                       labels:
                         additionalProperties:
                           type: string
                         description: Labels are added to the Node.
+                        nullable: true
                         type: object
                       taints:
                         description: Taints are added to the Node. The effect must
@@ -1098,7 +1103,6 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                     type: object
-                    x-kubernetes-map-type: atomic
                   reset:
                     description: Reset configures which volumes are wiped when a machine
                       is removed. The value on a machine replaces that of its pool
@@ -1155,8 +1159,8 @@ spec:
                       Vars defines variables for the patches that set substitute. A variable of a machine replaces that of its pool or controlPlanes,
                       which replaces that of spec.vars.
                     maxProperties: 64
+                    nullable: true
                     type: object
-                    x-kubernetes-map-type: atomic
                 type: object
                 x-kubernetes-validations:
                 - message: 'install must be set: in spec.controlPlanes, or for each
@@ -1557,8 +1561,8 @@ spec:
                             Parameters sets the parameters that the class declares. A change replaces the affected VMs, one at a time. Default: the defaults of
                             the class.
                           maxProperties: 32
+                          nullable: true
                           type: object
-                          x-kubernetes-map-type: atomic
                         selector:
                           description: 'Selector restricts which inventory machines
                             the pool uses. Default: any machine.'
@@ -2004,16 +2008,19 @@ spec:
                             description: |-
                               Node specifies the labels, annotations and taints of the Kubernetes Node. Values on a machine are merged with those of its pool or
                               controlPlanes.
+                            nullable: true
                             properties:
                               annotations:
                                 additionalProperties:
                                   type: string
                                 description: Annotations are added to the Node.
+                                nullable: true
                                 type: object
                               labels:
                                 additionalProperties:
                                   type: string
                                 description: Labels are added to the Node.
+                                nullable: true
                                 type: object
                               taints:
                                 description: Taints are added to the Node. The effect
@@ -2050,7 +2057,6 @@ spec:
                                 type: array
                                 x-kubernetes-list-type: atomic
                             type: object
-                            x-kubernetes-map-type: atomic
                           reset:
                             description: Reset configures which volumes are wiped
                               when a machine is removed. The value on a machine replaces
@@ -2104,8 +2110,8 @@ spec:
                               Vars defines variables for the patches that set substitute. A variable of a machine replaces that of its pool or controlPlanes,
                               which replaces that of spec.vars.
                             maxProperties: 64
+                            nullable: true
                             type: object
-                            x-kubernetes-map-type: atomic
                           zone:
                             description: Zone sets the topology.kubernetes.io/zone
                               label of the machine's Node.
@@ -2130,16 +2136,19 @@ spec:
                       description: |-
                         Node specifies the labels, annotations and taints of the Kubernetes Node. Values on a machine are merged with those of its pool or
                         controlPlanes.
+                      nullable: true
                       properties:
                         annotations:
                           additionalProperties:
                             type: string
                           description: Annotations are added to the Node.
+                          nullable: true
                           type: object
                         labels:
                           additionalProperties:
                             type: string
                           description: Labels are added to the Node.
+                          nullable: true
                           type: object
                         taints:
                           description: Taints are added to the Node. The effect must
@@ -2176,7 +2185,6 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                       type: object
-                      x-kubernetes-map-type: atomic
                     repair:
                       description: 'Repair replaces dead workers automatically, one
                         at a time. It requires from.class. Default: no repairs.'
@@ -2255,8 +2263,8 @@ spec:
                         Vars defines variables for the patches that set substitute. A variable of a machine replaces that of its pool or controlPlanes,
                         which replaces that of spec.vars.
                       maxProperties: 64
+                      nullable: true
                       type: object
-                      x-kubernetes-map-type: atomic
                   required:
                   - name
                   type: object
@@ -2560,8 +2568,8 @@ spec:
                   Vars defines variables for the patches that set substitute. A name consists of letters, digits and underscores. A value is one line
                   of at most 1024 characters, and is not confidential.
                 maxProperties: 64
+                nullable: true
                 type: object
-                x-kubernetes-map-type: atomic
               versions:
                 description: |-
                   Versions specifies the desired Talos and Kubernetes versions. Raising a version starts a rolling upgrade. Required unless

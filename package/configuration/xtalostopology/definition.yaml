@@ -321,8 +321,8 @@ spec:
                           Parameters sets the parameters that the class declares. A change replaces the affected VMs, one at a time. Default: the defaults of
                           the class.
                         maxProperties: 32
+                        nullable: true
                         type: object
-                        x-kubernetes-map-type: atomic
                     required:
                     - class
                     type: object
@@ -916,16 +916,19 @@ spec:
                           description: |-
                             Node specifies the labels, annotations and taints of the Kubernetes Node. Values on a machine are merged with those of its pool or
                             controlPlanes.
+                          nullable: true
                           properties:
                             annotations:
                               additionalProperties:
                                 type: string
                               description: Annotations are added to the Node.
+                              nullable: true
                               type: object
                             labels:
                               additionalProperties:
                                 type: string
                               description: Labels are added to the Node.
+                              nullable: true
                               type: object
                             taints:
                               description: Taints are added to the Node. The effect
@@ -969,7 +972,6 @@ spec:
                               type: array
                               x-kubernetes-list-type: atomic
                           type: object
-                          x-kubernetes-map-type: atomic
                         reset:
                           description: Reset configures which volumes are wiped when
                             a machine is removed. The value on a machine replaces
@@ -1038,8 +1040,8 @@ spec:
                             Vars defines variables for the patches that set substitute. A variable of a machine replaces that of its pool or controlPlanes,
                             which replaces that of spec.vars.
                           maxProperties: 64
+                          nullable: true
                           type: object
-                          x-kubernetes-map-type: atomic
                         zone:
                           description: Zone sets the topology.kubernetes.io/zone label
                             of the machine's Node.
@@ -1059,16 +1061,19 @@ spec:
                     description: |-
                       Node specifies the labels, annotations and taints of the Kubernetes Node. Values on a machine are merged with those of its pool or
                       controlPlanes.
+                    nullable: true
                     properties:
                       annotations:
                         additionalProperties:
                           type: string
                         description: Annotations are added to the Node.
+                        nullable: true
                         type: object
                       labels:
                         additionalProperties:
                           type: string
                         description: Labels are added to the Node.
+                        nullable: true
                         type: object
                       taints:
                         description: Taints are added to the Node. The effect must
@@ -1112,7 +1117,6 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                     type: object
-                    x-kubernetes-map-type: atomic
                   reset:
                     description: Reset configures which volumes are wiped when a machine
                       is removed. The value on a machine replaces that of its pool
@@ -1169,8 +1173,8 @@ spec:
                       Vars defines variables for the patches that set substitute. A variable of a machine replaces that of its pool or controlPlanes,
                       which replaces that of spec.vars.
                     maxProperties: 64
+                    nullable: true
                     type: object
-                    x-kubernetes-map-type: atomic
                 type: object
                 x-kubernetes-validations:
                 - message: 'install must be set: in spec.controlPlanes, or for each
@@ -1571,8 +1575,8 @@ spec:
                             Parameters sets the parameters that the class declares. A change replaces the affected VMs, one at a time. Default: the defaults of
                             the class.
                           maxProperties: 32
+                          nullable: true
                           type: object
-                          x-kubernetes-map-type: atomic
                         selector:
                           description: 'Selector restricts which inventory machines
                             the pool uses. Default: any machine.'
@@ -2018,16 +2022,19 @@ spec:
                             description: |-
                               Node specifies the labels, annotations and taints of the Kubernetes Node. Values on a machine are merged with those of its pool or
                               controlPlanes.
+                            nullable: true
                             properties:
                               annotations:
                                 additionalProperties:
                                   type: string
                                 description: Annotations are added to the Node.
+                                nullable: true
                                 type: object
                               labels:
                                 additionalProperties:
                                   type: string
                                 description: Labels are added to the Node.
+                                nullable: true
                                 type: object
                               taints:
                                 description: Taints are added to the Node. The effect
@@ -2064,7 +2071,6 @@ spec:
                                 type: array
                                 x-kubernetes-list-type: atomic
                             type: object
-                            x-kubernetes-map-type: atomic
                           reset:
                             description: Reset configures which volumes are wiped
                               when a machine is removed. The value on a machine replaces
@@ -2118,8 +2124,8 @@ spec:
                               Vars defines variables for the patches that set substitute. A variable of a machine replaces that of its pool or controlPlanes,
                               which replaces that of spec.vars.
                             maxProperties: 64
+                            nullable: true
                             type: object
-                            x-kubernetes-map-type: atomic
                           zone:
                             description: Zone sets the topology.kubernetes.io/zone
                               label of the machine's Node.
@@ -2144,16 +2150,19 @@ spec:
                       description: |-
                         Node specifies the labels, annotations and taints of the Kubernetes Node. Values on a machine are merged with those of its pool or
                         controlPlanes.
+                      nullable: true
                       properties:
                         annotations:
                           additionalProperties:
                             type: string
                           description: Annotations are added to the Node.
+                          nullable: true
                           type: object
                         labels:
                           additionalProperties:
                             type: string
                           description: Labels are added to the Node.
+                          nullable: true
                           type: object
                         taints:
                           description: Taints are added to the Node. The effect must
@@ -2190,7 +2199,6 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                       type: object
-                      x-kubernetes-map-type: atomic
                     repair:
                       description: 'Repair replaces dead workers automatically, one
                         at a time. It requires from.class. Default: no repairs.'
@@ -2269,8 +2277,8 @@ spec:
                         Vars defines variables for the patches that set substitute. A variable of a machine replaces that of its pool or controlPlanes,
                         which replaces that of spec.vars.
                       maxProperties: 64
+                      nullable: true
                       type: object
-                      x-kubernetes-map-type: atomic
                   required:
                   - name
                   type: object
@@ -2574,8 +2582,8 @@ spec:
                   Vars defines variables for the patches that set substitute. A name consists of letters, digits and underscores. A value is one line
                   of at most 1024 characters, and is not confidential.
                 maxProperties: 64
+                nullable: true
                 type: object
-                x-kubernetes-map-type: atomic
               versions:
                 description: |-
                   Versions specifies the desired Talos and Kubernetes versions. Raising a version starts a rolling upgrade. Required unless
