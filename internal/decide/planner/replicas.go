@@ -52,7 +52,20 @@ func (p *planning) selectMachines(pool Pool) (taken, surplus []string) {
 	for _, m := range slices.Backward(running[len(taken):]) {
 		surplus = append(surplus, m.Name)
 	}
-	return append(taken, free[:min(n-len(taken), len(free))]...), surplus
+	vacant := max(n-len(taken)-p.countUnlisted(pool), 0)
+	return append(taken, free[:min(vacant, len(free))]...), surplus
+}
+
+// countUnlisted counts the machines that a pool keeps although its list no longer has them. No spare replaces such a machine, because
+// restoring the list would wipe the spare.
+func (p *planning) countUnlisted(pool Pool) (n int) {
+	for i := range p.Machines {
+		m := &p.Machines[i]
+		if pool.Inventory == "" && m.Pool == pool.Name && !m.HasVM && !p.listed.has[m.Name] && !p.isRequested[m.Name] && !p.isLeaving(m) {
+			n++
+		}
+	}
+	return n
 }
 
 // candidates returns the listed machines of a pool. It includes machines from an inventory even if their entry was deleted.
