@@ -27,7 +27,7 @@ import (
 func (j *Validator) Topology(
 	ctx context.Context, existing *v1alpha1.TalosCluster, before, now *topology.TalosTopology, classes ...*v1alpha1.TalosMachineClass,
 ) error {
-	if err := checkSize(before, now); err != nil {
+	if err := cmp.Or(checkSize(before, now), checkNetwork(existing, before, now)); err != nil {
 		return err
 	}
 	approved := indexApproved(classes)
@@ -46,6 +46,18 @@ func (j *Validator) Topology(
 		}
 	}
 	return err
+}
+
+// checkNetwork rejects a first value of spec.network that the TalosCluster would refuse, because neither could be changed afterwards.
+func checkNetwork(existing *v1alpha1.TalosCluster, before, now *topology.TalosTopology) error {
+	if existing == nil || before == nil || before.Spec.Network != nil || now.Spec.Network == nil {
+		return nil
+	}
+	if has := existing.Spec.ForProvider.Network; has == nil || equality.Semantic.DeepEqual(has, now.Spec.Network) {
+		return nil
+	}
+	return fmt.Errorf("spec.network differs from the immutable network of TalosCluster %q. Copy its spec.forProvider.network exactly, "+
+		"or omit the field", existing.GetName())
 }
 
 // checkSize rejects a topology that Crossplane cannot receive from the composition function. A stored topology that exceeds the limit can

@@ -166,6 +166,18 @@ func TestTopologyVersionsCanBeOmittedLater(t *testing.T) {
 	)
 }
 
+// TestTopologyKeepsTheNetworkOfItsCluster sets a network that came from a class. The field is immutable in both kinds, so a different
+// value would block every later write to the TalosCluster.
+func TestTopologyKeepsTheNetworkOfItsCluster(t *testing.T) {
+	ns := newNamespace(t)
+	o, c := classTopology(t, ns, "prod", "{}"), newCluster(ns, "prod", 3)
+	c.Spec.ForProvider.Network = &v1alpha1.ClusterNetwork{PodCIDRs: []string{"10.200.0.0/16"}}
+	create(t, newClass(ns, withVersionsAndParameters), o, c)
+	const patch = `{"spec":{"network":{"podCIDRs":["10.200.0.0/16"]%s}}}`
+	expectRefusal(t, api.Patch(t.Context(), o.DeepCopy(), merge(patch, `,"dnsDomain":"cluster.local"`)), "spec.network differs")
+	expectAdmitted(t, api.Patch(t.Context(), o, merge(patch, "")))
+}
+
 func TestTopologyWebhookReadsClasses(t *testing.T) {
 	ns := newNamespace(t)
 	create(t, newClass(ns, withVersionsAndParameters))
