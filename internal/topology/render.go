@@ -261,8 +261,8 @@ func structOf(o any, keepsInstaller bool) (*structpb.Struct, error) {
 	return structpb.NewStruct(withoutEmpty(m, keepsInstaller))
 }
 
-// explicitEmpty has the objects whose presence has a meaning. Each one gets a field with its default value, so that Crossplane never applies
-// an empty object over one whose fields it owns.
+// explicitEmpty has the objects whose presence has a meaning. Each one gets a field with its default value, so that Crossplane never
+// applies an empty object over one whose fields it owns.
 var explicitEmpty = map[string]map[string]any{"restoreFrom": {"snapshot": ""}, "skip": {"pods": []any{}}}
 
 // withoutEmpty removes nulls, empty lists, and empty objects that are not in explicitEmpty. It can keep the installer, in which an empty
