@@ -18,6 +18,9 @@ type Fleet struct{ address string }
 // NewFleet returns a client for the control API at a host and port.
 func NewFleet(address string) *Fleet { return &Fleet{address: address} }
 
+// Address returns the host and port of the control API.
+func (f *Fleet) Address() string { return f.address }
+
 // A Machine is the state of one machine, as reported by the simulator and not by the provider.
 type Machine struct {
 	Name    string `json:"name"`
