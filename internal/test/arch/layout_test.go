@@ -545,10 +545,12 @@ var layout = map[string]layer{
 		never: noTalosAPI,
 	},
 
-	"internal/test/arch":     {},
-	"hack/release":           {imports: []string{"internal/flags", "internal/xpkg"}},
-	"hack/xrd":               {imports: []string{"apis/topology/v1alpha1"}},
-	"hack/reference":         {imports: []string{"internal/decide/rules", "internal/ichorctl", "internal/talos/machineconfig"}},
+	"internal/test/arch": {},
+	"hack/release":       {imports: []string{"internal/flags", "internal/xpkg"}},
+	"hack/xrd":           {imports: []string{"apis/topology/v1alpha1"}},
+	"hack/reference": {imports: []string{
+		"apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/rules", "internal/ichorctl", "internal/talos/machineconfig",
+	}},
 	"hack/links":             {},
 	"internal/test/misuse":   {},
 	"internal/test/advice":   {},
