@@ -68,6 +68,21 @@ func submitClassPool(name string, replicas int) func(*world, string) {
 	}
 }
 
+// submitNetwork returns the action that adds a network to a topology whose control plane uses the class. podCIDR may be empty.
+func submitNetwork(podCIDR string) func(*world, string) {
+	return func(w *world, _ string) {
+		old := topologyv1.TalosTopology{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: cluster}, Spec: topologyv1.TalosTopologySpec{
+			Endpoint: "https://192.0.2.100:6443", Versions: v1alpha1.ClusterVersions{Talos: talosVersion, Kubernetes: kubernetesVersion},
+			ControlPlanes: topologyv1.ControlPlanes{Count: 1, From: &topologyv1.ClassSource{Class: className}},
+		}}
+		changed := old
+		if podCIDR != "" {
+			changed.Spec.Network = &v1alpha1.ClusterNetwork{PodCIDRs: []string{podCIDR}}
+		}
+		w.submit("/validate-topology", admissionv1.Update, changed, old)
+	}
+}
+
 func refusedPool(name string, replicas int) func(*world) {
 	return func(w *world) {
 		w.createClass(className)
@@ -86,6 +101,19 @@ var classAdmissionStories = []story{
 				submitClassPool("more", 25)(w, "")
 			}},
 		},
+	},
+	{
+		name: "NetworkDiffers",
+		begin: func(w *world) {
+			w.createClass(className)
+			w.grown(1, "cp-1")
+			w.editCluster(func(c *v1alpha1.TalosCluster) {
+				c.Spec.ForProvider.Network = &v1alpha1.ClusterNetwork{PodCIDRs: []string{"10.244.0.0/16"}}
+			})
+			submitNetwork("10.200.0.0/16")(w, "")
+		},
+		told: refusal, ends: isAdmitted,
+		ways: []follow{{words: "Copy its", do: submitNetwork("10.244.0.0/16")}, {words: "omit the field", do: submitNetwork("")}},
 	},
 	{
 		name: "PoolNameTaken", begin: refusedPool("cp", 1), told: refusal, ends: isAdmitted,
