@@ -11,7 +11,6 @@ import (
 	"sync"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -224,47 +223,9 @@ func (m *Monitor) observe(ctx context.Context, vm *unstructured.Unstructured) (e
 			e.pods = pods.Items
 		}
 	})
-	e.peers, err = m.listPeers(ctx, machines, etcd)
+	e.peers, err = listPeers(ctx, machines, m.Fleet.At, func(ctx context.Context, address string) ([]string, error) {
+		return queryPeers(ctx, address, etcd)
+	})
 	queries.Wait()
 	return e, err
-}
-
-// listPeers queries every running etcd member. A member may fail to respond only if it is a learner or has stopped in the meantime.
-func (m *Monitor) listPeers(ctx context.Context, machines []lab.Machine, config *tls.Config) (map[string][]string, error) {
-	peers := map[string][]string{}
-	for _, machine := range machines {
-		if !runsEtcd(machine) {
-			continue
-		}
-		urls, err := queryPeers(ctx, machine.Address, config)
-		if err == nil {
-			peers[machine.Name] = urls
-			continue
-		}
-		if now, gone := m.Fleet.At(ctx, machine.Address); gone == nil && runsEtcd(now) && !strings.Contains(err.Error(), "learner") {
-			return peers, fmt.Errorf("cannot list the etcd members on %s: %w", machine.Name, err)
-		}
-	}
-	return peers, nil
-}
-
-func runsEtcd(m lab.Machine) bool { return m.PoweredOn && m.Etcd == "Running" }
-
-func queryPeers(ctx context.Context, address string, config *tls.Config) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-	c, err := lab.DialEtcd(ctx, lab.EtcdURL(address), config)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close() //nolint:errcheck // The client only reads.
-	list, err := c.MemberList(ctx, clientv3.WithSerializable())
-	if err != nil {
-		return nil, err
-	}
-	var urls []string
-	for _, member := range list.Members {
-		urls = append(urls, member.PeerURLs...)
-	}
-	return urls, nil
 }
