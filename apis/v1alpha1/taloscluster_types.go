@@ -52,7 +52,7 @@ type TalosClusterParameters struct {
 	CertSANs []string `json:"certSANs,omitempty"`
 
 	// SecretsRef references a Talos secrets bundle (`talosctl gen secrets`) in a Secret in the same namespace. Use it to import the PKI of
-	// an existing cluster. Immutable. Default: the provider generates a new PKI once.
+	// an existing cluster. Only talosVersion can change. Default: the provider generates a new PKI once.
 	// +optional
 	SecretsRef *SecretsBundleReference `json:"secretsRef,omitempty"`
 
@@ -166,8 +166,8 @@ type SecretsBundleReference struct {
 	Key string `json:"key,omitempty"`
 
 	// TalosVersion is the Talos version that the cluster was originally created with, such as v1.9.0. The provider generates machine
-	// configurations for that version, so newer defaults do not change the imported machines. Default: detected from the running
-	// configuration.
+	// configurations for that version, so newer defaults do not change the imported machines. Keep it when you upgrade Talos, because a
+	// change can reboot every machine. Default: detected from the running configuration.
 	// +optional
 	// +kubebuilder:validation:MaxLength=128
 	// +kubebuilder:validation:XValidation:rule="self.matches('^v?1[.][0-9]+([.][0-9]+(-[0-9A-Za-z.-]+)?)?$')",message="must be the Talos version that the cluster was created with, such as v1.9.0"

@@ -84,7 +84,7 @@ type TalosTopologySpec struct {
 	CertSANs []string `json:"certSANs,omitempty"`
 
 	// SecretsRef references a Talos secrets bundle (`talosctl gen secrets`) in a Secret in the namespace of the cluster. Use it to import
-	// the PKI of an existing cluster. Immutable. Default: the provider generates a new PKI once.
+	// the PKI of an existing cluster. Only talosVersion can change. Default: the provider generates a new PKI once.
 	// +optional
 	SecretsRef *v1alpha1.SecretsBundleReference `json:"secretsRef,omitempty"`
 

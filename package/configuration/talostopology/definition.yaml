@@ -2497,7 +2497,7 @@ spec:
               secretsRef:
                 description: |-
                   SecretsRef references a Talos secrets bundle (`talosctl gen secrets`) in a Secret in the namespace of the cluster. Use it to import
-                  the PKI of an existing cluster. Immutable. Default: the provider generates a new PKI once.
+                  the PKI of an existing cluster. Only talosVersion can change. Default: the provider generates a new PKI once.
                 properties:
                   key:
                     default: secrets.yaml
@@ -2514,8 +2514,8 @@ spec:
                   talosVersion:
                     description: |-
                       TalosVersion is the Talos version that the cluster was originally created with, such as v1.9.0. The provider generates machine
-                      configurations for that version, so newer defaults do not change the imported machines. Default: detected from the running
-                      configuration.
+                      configurations for that version, so newer defaults do not change the imported machines. Keep it when you upgrade Talos, because a
+                      change can reboot every machine. Default: detected from the running configuration.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:
