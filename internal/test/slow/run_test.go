@@ -65,20 +65,34 @@ func TestRunner(t *testing.T) {
 			}
 		}
 	}
+	// A release is refused unless this count is zero.
+	wantOutdated := func(want int, reason string) {
+		t.Helper()
+		var out strings.Builder
+		got, err := Runner{Parts: parts, Out: &out}.PrintStatus(t.Context())
+		if got != want || err != nil || !strings.Contains(out.String(), reason) {
+			t.Fatalf("got %d outdated parts and error %v, want %d and the status %q:\n%s", got, err, want, reason, &out)
+		}
+	}
+	wantOutdated(3, "does not have the commit")
 	run("b", `no part or group "b"`)
 	run("a", "TestA/missing did not run", "TestA/skipped did not run", "a-ok: passed")
 	parts = parts[2:]
 	run("a", "a-ok: skipped")
+	wantOutdated(0, "current")
 
 	t.Setenv("BROKEN", "1")
 	run("a-ok", "a-ok: FAILED")
 	run("a", "a-ok: FAILED")
+	wantOutdated(1, "no recorded success")
 	t.Setenv("BROKEN", "")
+	run("a", "a-ok: passed")
 
 	inputs := []string{"crds/a/b.yaml", "program/b.go", "suite/b_test.go", "suite/testdata/a/b", "used/b.go"}
 	for _, file := range append([]string{"crds.md", "other/b.go", "program/b_test.go", "used/b_test.go"}, inputs...) {
 		write(file, "package "+strings.Replace(filepath.Dir(file), "program", "main", 1))
 	}
+	wantOutdated(1, "stale: 5 files changed")
 	run("a", "not recorded, because crds/a/b.yaml differs")
 	commit()
 	changed, err := changedInputs(t.Context(), parts[0], "HEAD^")
