@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/siderolabs/talos/pkg/machinery/client"
 	machinetype "github.com/siderolabs/talos/pkg/machinery/config/machine"
@@ -79,6 +80,20 @@ func TestSchematicDefinition(t *testing.T) {
 	}
 	if got := r.TypedSpec().Metadata; got.Version != id || got.ExtraInfo != definition {
 		t.Errorf("extension metadata %+v", got)
+	}
+}
+
+// TestResourcesPrecedeTheBoot checks a system that has not started, because a boot can open the API at any time.
+func TestResourcesPrecedeTheBoot(t *testing.T) {
+	m := addMachine(t, newTestFleet(t, Options{}), MachineSpec{Name: "m", Schematic: strings.Repeat("a", 64), PoweredOff: true})
+	s := newSystem(t.Context(), m, m.bootEntry())
+	t.Cleanup(s.cancel)
+	for _, r := range []resource.Resource{
+		runtime.NewExtensionStatus(runtime.NamespaceName, "0"), hardware.NewSystemInformation(hardware.SystemInformationID),
+	} {
+		if _, err := s.cosi.Get(t.Context(), r.Metadata()); err != nil {
+			t.Error(err)
+		}
 	}
 }
 

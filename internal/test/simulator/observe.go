@@ -18,7 +18,6 @@ const (
 
 // observe keeps the resources up to date with what the machine is, from the boot's first moment to its last.
 func (s *system) observe() {
-	s.publishHardware()
 	for {
 		s.refresh()
 		var poll <-chan time.Time

@@ -145,6 +145,8 @@ func newSystem(ctx context.Context, m *Machine, entry bootEntry) *system {
 		s.publish("", e)
 	})
 	s.kubelet, s.pods = newKubelet(s), newStaticPods(s)
+	s.publishHardware() // The resources must exist before the boot opens the API.
+	s.refresh()
 	return s
 }
 
