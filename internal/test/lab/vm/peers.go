@@ -14,7 +14,7 @@ import (
 )
 
 // startTimeout is how long a running etcd member may fail to respond. A new member serves no client until it has published its name with a
-// proposal. If that proposal is lost, the member repeats it after a request timeout of about seven seconds.
+// proposal. If that proposal is lost, the member repeats it after a request timeout of about eight seconds.
 const startTimeout = 20 * time.Second
 
 // listPeers queries all running etcd members at once, so that a slow member does not delay the observation of the others. Each one must
