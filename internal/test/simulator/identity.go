@@ -35,6 +35,8 @@ func (m *Machine) nodeUUID() string {
 
 // publishSystemInformation writes the SMBIOS data. A UUID override in META takes precedence.
 func (s *system) publishSystemInformation() {
+	s.publishing.Lock()
+	defer s.publishing.Unlock()
 	id := cmp.Or(string(s.m.disks.metaValues()[meta.UUIDOverride]), s.m.reportedUUID())
 	modify(s, hardware.NewSystemInformation(hardware.SystemInformationID), func(r *hardware.SystemInformation) {
 		r.TypedSpec().Manufacturer, r.TypedSpec().ProductName, r.TypedSpec().Version = "Simulated", "talossim", "1"

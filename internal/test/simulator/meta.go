@@ -64,6 +64,8 @@ func (s *diskSet) reloadMeta() {
 
 // publishMeta writes META's values.
 func (s *system) publishMeta() {
+	s.publishing.Lock()
+	defer s.publishing.Unlock()
 	values := s.m.disks.metaValues()
 	ids := make([]resource.ID, 0, len(values))
 	for key, value := range values {

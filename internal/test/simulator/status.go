@@ -115,6 +115,8 @@ func (s *system) followPhase(name string) {
 
 // refreshStatus evaluates the conditions and publishes MachineStatus, as resource and as event.
 func (s *system) refreshStatus() {
+	s.publishing.Lock()
+	defer s.publishing.Unlock()
 	stage := s.currentStage()
 	var unmet []runtime.UnmetCondition
 	if stage == runtime.MachineStageBooting || stage == runtime.MachineStageRunning {

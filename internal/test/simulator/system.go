@@ -88,6 +88,7 @@ type system struct {
 	stoppingPods atomic.Bool              // a reboot, shutdown or reset has reached its cleanup phase
 
 	announcing sync.Mutex // held while discovery is told of the machine, or that it is gone
+	publishing sync.Mutex // held from reading a value to writing its resource, so that an older value cannot replace a newer one
 
 	mu         sync.Mutex
 	stage      runtime.MachineStage
