@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -148,6 +149,16 @@ func render(t *testing.T, b *machineconfig.Bundle, name, role string) []byte {
 // settled surveys until every simulated machine answers as what it is.
 func (l *lab) settled(t *testing.T) (f facts.Cluster) {
 	t.Helper()
+	kit.Eventually(t, "etcd waits for the bootstrap, and the configurations are saved", func() error {
+		controlPlane, workerNode := l.fleet.Machine("cp"), l.fleet.Machine("worker")
+		if state, _ := controlPlane.EtcdState(); state != "Preparing" {
+			return fmt.Errorf("etcd is %q", state)
+		}
+		if controlPlane.InstalledConfig() == nil || workerNode.InstalledConfig() == nil {
+			return errors.New("a disk has no configuration")
+		}
+		return nil
+	})
 	kit.Eventually(t, "three machines respond", func() (err error) {
 		if f, err = l.survey.Cluster(t.Context(), home, ""); err != nil {
 			t.Fatal(err)

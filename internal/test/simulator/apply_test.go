@@ -211,6 +211,7 @@ func TestInstalledFromConfiguration(t *testing.T) {
 	f := newFakeEtcdFleet(t)
 	c := newTestCluster(t, endpointOf(f))
 	m := bootstrapped(t, f, c, "cp")
+	awaitStaticPods(t, m)
 	base := m.InstalledConfig()
 
 	t.Run("a Node is NotReady without a CNI", func(t *testing.T) {

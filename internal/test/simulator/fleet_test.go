@@ -113,6 +113,15 @@ func awaitReady(t *testing.T, m *Machine) {
 	await(t, m, "readiness", (*Machine).Ready)
 }
 
+// awaitStaticPods waits until a control plane node stays ready. It is also briefly ready before its static pods have a status.
+func awaitStaticPods(t *testing.T, m *Machine) {
+	t.Helper()
+	s := m.system()
+	eventually(t, "ready static pods", func() bool {
+		return len(s.podStatuses()) == len(components(s.activeConfig())) && len(s.podProblems()) == 0 && m.Ready()
+	})
+}
+
 // A testCluster holds the PKI of one cluster and makes configurations and clients for it.
 type testCluster struct {
 	bundle   *secrets.Bundle

@@ -69,9 +69,11 @@ func TestConfigurationThatBreaksTheKubelet(t *testing.T) {
 		{"an unknown setting", "        extraConfig: {maxPodz: 7}\n", "", "", true},
 	} {
 		t.Run(tc.reason, func(t *testing.T) {
-			apply(t, admin, under(t, base, "    kubelet:", tc.text))
+			awaitStaticPods(t, m)
+			broken := under(t, base, "    kubelet:", tc.text)
+			apply(t, admin, broken)
 			if tc.onlyAfterReboot {
-				await(t, m, "the configuration on disk", func(m *Machine) bool { return string(m.InstalledConfig()) != string(base) })
+				await(t, m, "the configuration on disk", func(m *Machine) bool { return string(m.InstalledConfig()) == string(broken) })
 				if !m.Ready() {
 					t.Error("the kubelet took notice")
 				}

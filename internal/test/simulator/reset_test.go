@@ -190,9 +190,10 @@ func TestResetThatDoesNotWipe(t *testing.T) {
 				if !slices.Contains(seen, "reset STOP") {
 					t.Errorf("no STOP before the error in %q", seen)
 				}
-				if m.Stage() != "rebooting" {
-					t.Errorf("stage %q after a fatal error", m.Stage())
-				}
+				awaitEvent(t, events, func(e client.Event) bool {
+					status, _ := e.Payload.(*machine.MachineStatusEvent)
+					return status.GetStage() == machine.MachineStatusEvent_REBOOTING
+				})
 			} else {
 				awaitSilence(t, events)
 			}
