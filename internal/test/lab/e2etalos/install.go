@@ -28,14 +28,17 @@ func (s *suite) installationChecks() []probe.Check {
 	}
 }
 
-// install verifies that a new cluster has no drift.
+// install verifies that a new cluster has no drift. The restart makes the provider compare both machines, which it rarely does while idle.
 var install = scenario{name: "install", checks: func(s *suite) []probe.Check {
 	var controlPlane, worker revision
 	return []probe.Check{
 		{
-			Name: "the provider finds no drift and changes no machine for two poll intervals",
+			Name: "a restarted provider finds no drift and changes no machine for two poll intervals",
 			Run: steps(
 				s.eventually(queryTimeout, s.on(s.controlPlane(), controlPlane.read), s.on(s.worker(), worker.read)),
+				func(context.Context) error { return s.lab.KillProvider() },
+				s.lab.StartProvider,
+				s.lab.AwaitProvider,
 				func(ctx context.Context) error { return s.pause(ctx, 2*providerPoll) },
 				s.eventually(queryTimeout, s.settled, s.on(s.controlPlane(), controlPlane.isCurrent), s.on(s.worker(), worker.isCurrent)),
 			),
