@@ -30,12 +30,13 @@ func withThreeControlPlanes(name string, checks func(*suite) []probe.Check) scen
 	return scenario{name: name, guests: threeAndSpare, usesHostEtcd: true, checks: func(s *suite) []probe.Check {
 		s.guests = s.guests[:controlPlanes]
 		boot := probe.Check{Name: "three control plane nodes boot from their disks, and form a healthy cluster"}
-		serve := s.eventually(bootLimit, s.allAPIServersAreReady)
+		// Three simultaneous boots overload the host for minutes, and a measurement must not include that time.
+		settle := s.throttled(steps(s.healthyControlPlanes(), s.eventually(bootLimit, s.allAPIServersAreReady, s.onAll(hasStayedHealthy))))
 		if _, err := os.Stat(filepath.Join(s.copyDir(), objectsFile)); err == nil {
-			boot.Run = steps(s.loadDisks, s.powerOn, s.loadObjects, s.healthyControlPlanes(), serve)
+			boot.Run = steps(s.loadDisks, s.powerOn, s.loadObjects, settle)
 			return append([]probe.Check{boot}, checks(s)...)
 		}
-		boot.Run = steps(s.saveCopy, s.powerOn, s.lab.StartProvider, s.lab.AwaitProvider, s.healthyControlPlanes(), serve)
+		boot.Run = steps(s.saveCopy, s.powerOn, s.lab.StartProvider, s.lab.AwaitProvider, settle)
 		return append(append(s.creationChecks(), boot), checks(s)...)
 	}}
 }

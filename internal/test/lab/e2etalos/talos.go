@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/cosi-project/runtime/pkg/state"
@@ -112,6 +113,24 @@ func isReady(ctx context.Context, c *talosclient.Client) error {
 	}
 	if spec := status.TypedSpec(); spec.Stage != runtime.MachineStageRunning || !spec.Status.Ready {
 		return fmt.Errorf("the stage is %s, with the unmet conditions %v", spec.Stage, spec.Status.UnmetConditions)
+	}
+	return nil
+}
+
+// hasStayedHealthy checks that no health check of a Talos service has failed for a minute. An overloaded machine is ready only at times.
+func hasStayedHealthy(ctx context.Context, c *talosclient.Client) error {
+	reply, err := c.ServiceList(ctx)
+	if err != nil {
+		return err
+	}
+	if len(reply.GetMessages()) == 0 {
+		return errors.New("the service list is empty")
+	}
+	for _, service := range reply.GetMessages()[0].GetServices() {
+		health := service.GetHealth()
+		if !health.GetUnknown() && (!health.GetHealthy() || time.Since(health.GetLastChange().AsTime()) < time.Minute) {
+			return fmt.Errorf("%s has not been healthy for a full minute", service.GetId())
+		}
 	}
 	return nil
 }
