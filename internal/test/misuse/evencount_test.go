@@ -6,8 +6,6 @@ import (
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"github.com/google/go-cmp/cmp"
-	"github.com/siderolabs/talos/pkg/machinery/client"
-	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -128,7 +126,7 @@ func (w *world) neverWiped(s *transcript) {
 	}
 
 	w.must(w.fleet.Machine("m5").SetFault(simulator.FaultWipeFails, false)) // Another disk.
-	w.resetByHand("127.91.0.15")
+	w.resetByHand(fourthAddress)
 	w.awaitGone(m, ns, fourth)
 }
 
@@ -156,12 +154,7 @@ func (w *world) awaitConfigured(name string) {
 // resetByHand is talosctl reset --graceful=false --reboot, and waits until the machine is blank.
 func (w *world) resetByHand(address string) {
 	w.t.Helper()
-	connection := &corev1.Secret{}
-	w.find(connection, ns, cluster+"-connection")
-	talosconfig, err := clientconfig.FromBytes(connection.Data["talosconfig"])
-	w.must(err)
-	c, err := client.New(w.ctx, client.WithConfig(talosconfig), client.WithEndpoints(address))
-	w.must(err)
+	c := w.talosClient(address)
 	defer func() { w.clean(c.Close()) }()
 	w.must(c.Reset(w.ctx, false, true))
 	w.await(address+" is blank", func() error {

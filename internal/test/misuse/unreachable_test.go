@@ -17,8 +17,11 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// fourth is a control plane beyond those that are declared, which may go.
-const fourth = "cp-4"
+const (
+	// fourth is a control plane beyond those that are declared, which may go.
+	fourth        = "cp-4"
+	fourthAddress = "127.91.0.15"
+)
 
 // unreachableMachine: a control plane dies. Its object says so; it is deleted, and waits; its member is taken out of etcd
 // once somebody decides so, and the object stays. Its machine comes back with the old data, and is reset before the object goes.
@@ -30,7 +33,14 @@ func (w *world) unreachableMachine(s *transcript) {
 		}
 		return nil
 	})
-	s.describes("Ready", fourth)
+	var described string
+	w.await("its description shows that it is available", func() error { // A reconcile may still write that its pods are pending.
+		if described = w.describe(fourth); !strings.Contains(described, " "+string(xpv2.ReasonAvailable)+"\n") {
+			return errors.New(described)
+		}
+		return nil
+	})
+	s.says("Ready", described)
 	w.fleet.Machine("m5").PowerOff()
 	o := w.watch()
 	w.awaitMessage(m, ns, fourth, v1alpha1.TypeReachable, "connection refused")
@@ -40,15 +50,15 @@ func (w *world) unreachableMachine(s *transcript) {
 		}
 		return nil
 	})
-	s.describes("Its machine is dead", fourth)
+	s.says("Its machine is dead", w.describe(fourth))
 
 	w.removeDead(m)
 	w.awaitReason(m, ns, fourth, v1alpha1.TypeRemoval, reasons.MachineUnreachable)
 	w.unharmed(o, voters)
-	s.describes("Deleted, with the policy Wait", fourth)
+	s.says("Deleted, with the policy Wait", w.describe(fourth))
 
 	w.outOfTheCluster(m, o)
-	s.describes("Deleted, with the policy RemoveMember", fourth)
+	s.says("Deleted, with the policy RemoveMember", w.describe(fourth))
 
 	w.fleet.Machine("m5").PowerOn() // With its configuration and the data of a member that is gone.
 	w.awaitGone(m, ns, fourth)
@@ -72,7 +82,7 @@ func (w *world) diskThatIsNotWiped(s *transcript) {
 	o.nothingBut("m1", "m1 EtcdRemoveMemberByID")
 	w.find(m, ns, fourth)
 	w.keepsFinalizer(m)
-	s.describes("Accepted for another machine", fourth)
+	s.says("Accepted for another machine", w.describe(fourth))
 	w.accept(m, uuid(5))
 	w.awaitGone(m, ns, fourth)
 	left := w.members("m1")
@@ -100,11 +110,13 @@ func (w *world) diskThatIsNotWiped(s *transcript) {
 	o.expect("m1 EtcdRemoveMemberByID", "m5 Reset")
 }
 
-// fourthControlPlane declares it, and waits until it votes and that is known.
+// fourthControlPlane declares it, and waits until it runs its static pods and is known to vote.
 func (w *world) fourthControlPlane() *v1alpha1.TalosMachine {
 	w.t.Helper()
 	w.apply(machineManifest(ns, cluster, fourth, "controlplane", 5))
 	m := &v1alpha1.TalosMachine{}
+	w.awaitReason(m, ns, fourth, xpv2.TypeReady, xpv2.ReasonAvailable)
+	w.awaitStaticPods(fourthAddress)
 	w.await(fourth+" votes", func() error {
 		if !w.find(m, ns, fourth) || m.GetCondition(xpv2.TypeReady).Reason != xpv2.ReasonAvailable {
 			return errors.New(conditionsOf(m))
@@ -166,9 +178,8 @@ var own = []struct {
 	{regexp.MustCompile(`Last known: ConfigUnknown: .*`), "Last known: InSync: The machine runs the desired configuration"},
 }
 
-// describes notes what kubectl describe shows of a machine, but for Events: how many of those there are is a matter of time.
-func (t *transcript) describes(when, name string) {
-	w := t.w
+// describe returns what kubectl describe shows of a machine. It omits the Events, because their number depends on timing.
+func (w *world) describe(name string) string {
 	w.t.Helper()
 	out, err := w.kubectl("", "describe", "talosmachine", name, "-n", ns)
 	if err != nil {
@@ -178,7 +189,7 @@ func (t *transcript) describes(when, name string) {
 	for _, o := range own {
 		out = o.re.ReplaceAllString(out, o.by)
 	}
-	t.says(when, sortConditions(out))
+	return sortConditions(out)
 }
 
 // describedCondition matches one condition in the output of kubectl describe. Type is its last field.
