@@ -21,6 +21,11 @@ import (
 
 const apiServerPod = "kube-apiserver"
 
+// Talos defines the static pods only after etcd has been healthy and their configuration files have been written.
+const apiServerIsUndefined = apiServerPod + " is not defined yet"
+
+func isAPIServer(p talos.StaticPod) bool { return p.Name == apiServerPod }
+
 // matchControlPlane records why the target is not serving Kubernetes, if it is a running control plane node that is not being deleted.
 // Before the removal of a control plane node starts, it records that for the API server of every control plane node, and which
 // nodes announce the endpoint if a virtual IP must move.
@@ -76,16 +81,16 @@ func whyNoAPIServer(ctx context.Context, a Access, kube kubernetes.Interface, m 
 	if err != nil {
 		return "", err
 	}
-	i := slices.IndexFunc(wanted, func(p talos.StaticPod) bool { return p.Name == apiServerPod })
-	if i < 0 { // Talos defines the static pods only after etcd has been healthy.
-		return apiServerPod + " is not defined yet", nil
+	i := slices.IndexFunc(wanted, isAPIServer)
+	if i < 0 {
+		return apiServerIsUndefined, nil
 	}
 	return whyNotRunning(ctx, a, kube, m.Address, node.Name, wanted[i:i+1])
 }
 
 // whyNotServing returns why a control plane node is not serving Kubernetes, or an empty string. Talos readiness is not sufficient,
-// because the static pods have no readiness of their own. Talos reports ready while the API server is still starting, or while the
-// kubelet still runs outdated pods.
+// because the static pods have no readiness of their own. Talos reports ready without any static pod, while the API server is still
+// starting, and while the kubelet still runs outdated pods.
 func whyNotServing(ctx context.Context, a Access, kube kubernetes.Interface, m facts.Machine, node string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
@@ -93,8 +98,8 @@ func whyNotServing(ctx context.Context, a Access, kube kubernetes.Interface, m f
 	if err != nil {
 		return "", err
 	}
-	if len(wanted) == 0 {
-		return "", nil
+	if !slices.ContainsFunc(wanted, isAPIServer) {
+		return apiServerIsUndefined, nil
 	}
 	return whyNotRunning(ctx, a, kube, m.Address, node, wanted)
 }

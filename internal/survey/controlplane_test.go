@@ -33,6 +33,15 @@ func TestWhyNotServing(t *testing.T) {
 		"NotServing": {access: func(a *fakeAccess) { a.ready[at] = connect.NotReady }, want: "not ready at https://" + at + "/readyz"},
 		"Firewall":   {access: func(a *fakeAccess) { delete(a.ready, at) }}, // The endpoint may be all that the provider can reach.
 		"Timeout":    {access: func(a *fakeAccess) { a.ready[at] = connect.Unresponsive }, want: "did not respond", isUnknown: true},
+		"NoStaticPods": {
+			access: func(a *fakeAccess) { a.configured["addr-cp-1"].pods = nil },
+			want:   "kube-apiserver is not defined yet",
+		},
+		"OnlyScheduler": {
+			pod:    func(p *corev1.Pod) { p.Name = "kube-scheduler-cp-1" },
+			access: func(a *fakeAccess) { a.configured["addr-cp-1"].pods[0].Name = "kube-scheduler" },
+			want:   "kube-apiserver is not defined yet",
+		},
 		"Secretive": {
 			access: func(a *fakeAccess) {
 				a.configured["addr-cp-1"].fail = map[string]error{"StaticPods": failed(talos.Denied)}

@@ -329,6 +329,19 @@ var configStories = []story{
 		},
 	},
 	{
+		name: "DefinesNoAPIServer",
+		begin: func(w *world) {
+			w.grown(3, three...)
+			once(w.box("cp-3"), "TryConfig", func(b *box) { b.Pods = []talos.StaticPod{} })
+			w.relabel("cp-3", "a")
+		},
+		told: configOf("cp-3"), ends: applied("cp-3"),
+		ways: []follow{
+			{words: "Waiting until it is available", do: func(w *world, _ string) { w.box("cp-3").Pods = nil }},
+			{words: "check the logs of its static pods", do: func(w *world, _ string) { w.box("cp-3").Pods = nil }},
+		},
+	},
+	{
 		name:  "SilentMeanwhile",
 		begin: patching("w-1", func(w *world) { once(w.box("w-1"), "Volumes", silence) }, "cp-1", "w-1"),
 		told:  configOf("w-1"), ends: applied("w-1"),
