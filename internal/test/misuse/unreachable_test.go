@@ -34,7 +34,7 @@ func (w *world) unreachableMachine(s *transcript) {
 		return nil
 	})
 	var described string
-	w.await("its description shows that it is available", func() error { // A reconcile may still write that its pods are pending.
+	w.await("the description of cp-4 shows that it is available", func() error { // A reconcile may still write that its pods are pending.
 		if described = w.describe(fourth); !strings.Contains(described, " "+string(xpv2.ReasonAvailable)+"\n") {
 			return errors.New(described)
 		}
@@ -110,7 +110,7 @@ func (w *world) diskThatIsNotWiped(s *transcript) {
 	o.expect("m1 EtcdRemoveMemberByID", "m5 Reset")
 }
 
-// fourthControlPlane declares it, and waits until it runs its static pods and is known to vote.
+// fourthControlPlane creates cp-4, and waits until cp-4 runs its static pods and is an etcd voter.
 func (w *world) fourthControlPlane() *v1alpha1.TalosMachine {
 	w.t.Helper()
 	w.apply(machineManifest(ns, cluster, fourth, "controlplane", 5))
