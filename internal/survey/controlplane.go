@@ -21,8 +21,9 @@ import (
 
 const apiServerPod = "kube-apiserver"
 
-// Talos defines the static pods only after etcd has been healthy and their configuration files have been written.
-const apiServerIsUndefined = apiServerPod + " is not defined yet"
+// undefinedAPIServerProblem describes a control plane node without an API server pod. Talos defines its static pods only when etcd is
+// healthy and it can parse settings such as the audit policy. A parse error appears only in the log of the Talos controllers.
+const undefinedAPIServerProblem = apiServerPod + " is not defined yet (talosctl logs controller-runtime shows invalid settings)"
 
 func isAPIServer(p talos.StaticPod) bool { return p.Name == apiServerPod }
 
@@ -83,7 +84,7 @@ func whyNoAPIServer(ctx context.Context, a Access, kube kubernetes.Interface, m 
 	}
 	i := slices.IndexFunc(wanted, isAPIServer)
 	if i < 0 {
-		return apiServerIsUndefined, nil
+		return undefinedAPIServerProblem, nil
 	}
 	return whyNotRunning(ctx, a, kube, m.Address, node.Name, wanted[i:i+1])
 }
@@ -99,7 +100,7 @@ func whyNotServing(ctx context.Context, a Access, kube kubernetes.Interface, m f
 		return "", err
 	}
 	if !slices.ContainsFunc(wanted, isAPIServer) {
-		return apiServerIsUndefined, nil
+		return undefinedAPIServerProblem, nil
 	}
 	return whyNotRunning(ctx, a, kube, m.Address, node, wanted)
 }

@@ -332,14 +332,14 @@ var configStories = []story{
 		name: "DefinesNoAPIServer",
 		begin: func(w *world) {
 			w.grown(3, three...)
-			once(w.box("cp-3"), "TryConfig", func(b *box) { b.Pods = []talos.StaticPod{} })
-			w.relabel("cp-3", "a")
+			once(w.box("cp-3"), "Reboot", func(b *box) { b.Pods = []talos.StaticPod{} })
+			w.patch("cp-3")
 		},
 		told: configOf("cp-3"), ends: applied("cp-3"),
-		ways: []follow{
-			{words: "Waiting until it is available", do: func(w *world, _ string) { w.box("cp-3").Pods = nil }},
-			{words: "check the logs of its static pods", do: func(w *world, _ string) { w.box("cp-3").Pods = nil }},
-		},
+		ways: []follow{{words: "talosctl logs controller-runtime", do: func(w *world, _ string) {
+			once(w.box("cp-3"), "TryConfig", func(b *box) { b.Pods = nil }) // Only the corrected spec brings the pods back.
+			w.relabel("cp-3", "b")
+		}}},
 	},
 	{
 		name:  "SilentMeanwhile",
