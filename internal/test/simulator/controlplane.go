@@ -14,6 +14,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/secrets"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	auditv1 "k8s.io/apiserver/pkg/apis/audit/v1"
 )
 
 // A component is one of the programs that a control plane runs as static pods.
@@ -90,6 +92,10 @@ func (s *system) publishControlPlane() {
 	if !etcd.healthy {
 		return
 	}
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(auditPolicy(cfg), &auditv1.Policy{}, true); err != nil {
+		s.log.Info("cannot parse the audit policy", "error", err)
+		return
+	}
 	manifests := map[string]*corev1.Pod{}
 	for _, c := range components(cfg) {
 		if disabled(cfg, c.id) {
@@ -123,7 +129,11 @@ func disabled(cfg config.Config, id string) bool {
 // manifest is the static pod of a component. The API server's also changes with the files that it reads, of which the
 // scheduler's configuration counts as one.
 func (s *system) manifest(c component) (*corev1.Pod, error) {
-	args, err := mergeArgs(c.own, c.extra, controlPlaneArgs[c.id])
+	policy := controlPlaneArgs[c.id]
+	if c.id == k8s.APIServerID && atLeast(s.version, "v1.14") {
+		policy.denied = slices.Concat(policy.denied, []string{"tls-min-version"})
+	}
+	args, err := mergeArgs(c.own, c.extra, policy)
 	if err != nil {
 		return nil, err
 	}

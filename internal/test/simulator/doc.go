@@ -54,7 +54,8 @@
 //	static pods     cluster.apiServer, controllerManager or scheduler has the same errors: the pod stops within 20 s, and the new pod does
 //	                not become ready. Any change restarts the pod, and a scheduler change also restarts the API server. MachineStatus
 //	                reflects this up to 15 s later, and an API server responds 15 s after its pod is ready. The real program receives
-//	                the flags, except for file paths, so an invalid value also breaks it.
+//	                the flags, except for file paths, so an invalid value also breaks it. A reserved argument or an unknown field in the
+//	                audit policy has no effect until a reboot, after which there are no static pods.
 //	etcd            cluster.etcd.extraArgs has an unknown or reserved flag: there is no effect until the next boot, in which etcd
 //	                does not start.
 //	the CNI         without Flannel, every Node is NotReady and Talos is not ready until Fleet.InstallCNI is called.
