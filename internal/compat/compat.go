@@ -24,7 +24,7 @@ type release struct {
 }
 
 // releases lists the supported Talos releases. The Kubernetes ranges come from the Talos machinery module, which also generates the
-// machine configuration. Add a release only after that module supports it.
+// machine configuration. Add a release only after that module supports it, and compare package componentconfig with its source.
 var releases = []release{
 	{talos112.MajorMinor[1], talos112.MinimumKubernetesVersion.Minor, talos112.MaximumKubernetesVersion.Minor, "v1.12.11", 6},
 	{talos113.MajorMinor[1], talos113.MinimumKubernetesVersion.Minor, talos113.MaximumKubernetesVersion.Minor, "v1.13.9", 6},

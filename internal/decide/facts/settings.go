@@ -22,6 +22,15 @@ type Settings struct {
 	Partitions []string
 	// ExperimentalEtcdArgs are the etcd flags that etcd 3.7 does not have.
 	ExperimentalEtcdArgs []string
+	Unusable             []UnusableSetting
+}
+
+// An UnusableSetting is accepted by Talos, but prevents the start of etcd or a Kubernetes component at the next boot.
+type UnusableSetting struct {
+	// Problem names the setting without its value.
+	Problem string
+	// Since is the first affected Talos version, and Before is the first one that can use the setting. An empty version is no limit.
+	Since, Before string
 }
 
 // NodeName returns the name that the kubelet registers, or an empty string if the configuration has no hostname.

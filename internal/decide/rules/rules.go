@@ -30,6 +30,8 @@ type Machine struct {
 	// Address and Endpoint are invalid for a DNS name. Address is also invalid for a sample.
 	Address, Endpoint netip.Addr
 	TalosVersion      string
+	// BootVersion is the Talos version that boots with the configuration. If it is empty, that is TalosVersion.
+	BootVersion string
 	// IsSample is true for a placeholder whose name and address are not known yet.
 	IsSample bool
 	// IsPartial is true if the configuration lacks patches that were not available.

@@ -34,9 +34,21 @@ func refers(text, name string) func(*Change) {
 	return func(c *Change) { c.References = []facts.Reference{{Patch: "the patch", Text: text, Name: name}} }
 }
 
+// unusable gives the desired state a setting that a range of Talos versions cannot use, and then applies the other changes.
+func unusable(since, before string, changes ...func(*Change)) func(*Change) {
+	return func(c *Change) {
+		c.Unusable = []facts.UnusableSetting{{Problem: "it is wrong", Since: since, Before: before}}
+		for _, change := range changes {
+			change(c)
+		}
+	}
+}
+
 func TestRules(t *testing.T) {
 	inside, elsewhere := netip.MustParseAddr("10.100.0.1"), netip.MustParseAddr("198.51.100.1")
 	virtual := func(ip netip.Addr) []facts.LinkSpec { return []facts.LinkSpec{{Name: "eth0", VirtualIP: ip}} }
+	asBefore := func(c *Change) { c.Previous.Unusable = c.Unusable }
+	upgraded := func(c *Change) { c.TalosVersion = "v1.14.0" }
 	covered := map[string]bool{}
 	for name, tc := range map[string]struct {
 		change func(*Change)
@@ -95,6 +107,12 @@ func TestRules(t *testing.T) {
 		"Disk":               {func(c *Change) { c.PatchedDisk = "/dev/sdb" }, "PatchedInstallDisk Warning"},
 		"Image":              {func(c *Change) { c.PatchesImage = true }, "PatchedInstaller Warning"},
 		"InvalidWithSecrets": {func(c *Change) { c.Settings, c.Invalid, c.IsPartial = facts.Settings{}, "typo", true }, "InvalidWithoutPatch Warning"},
+		"Unusable":           {unusable("", ""), "UnusableSetting Refused"},
+		"UnusableAsBefore":   {unusable("", "", asBefore), "UnusableSetting Warning"},
+		"UnusableLater":      {unusable("v1.14.0", ""), ""},
+		"UnusableInUpgrade":  {unusable("v1.14.0", "", asBefore, upgraded), "UnusableSetting Refused"},
+		"UsableInUpgrade":    {unusable("", "v1.14.0", upgraded), ""},
+		"UpgradeDeferred":    {unusable("", "v1.14.0", upgraded, func(c *Change) { c.BootVersion = "v1.13.9" }), "UnusableSetting Refused"},
 	} {
 		c, peer := Change{Machine: plain("a", own), Previous: new(plain("a", own)), IsRunning: true}, Change{Machine: plain("b", second)}
 		peer.Network = static(second)

@@ -19,6 +19,10 @@ var Table = []Rule{
 		Summary: "A patch without `substitute: true` has `${name}` for a defined variable. Embedded files and manifests are exempt.",
 	},
 	{
+		Name: "UnusableSetting", Result: Refused, check: unusableSetting, needsAllPatches: true,
+		Summary: "The kubelet or a control plane component has a setting that [fails only at the next boot](workflows.md#unusable-settings).",
+	},
+	{
 		Name: "AddressInClusterNetwork", Result: Refused, check: addressInClusterNetwork, needsAllPatches: true,
 		Summary: "`address` is inside the pod network or the Service network.",
 	},

@@ -32,7 +32,8 @@ type Talos struct {
 	// Image and ImageErr are the results of installer.Select.
 	Image    string
 	ImageErr error
-	// NeedsConfig is true if the installer has its full effect only with the desired configuration.
+	// NeedsConfig is true if the installer has its full effect only with the desired configuration, or if the desired version
+	// cannot use the running one.
 	NeedsConfig bool
 	// ExperimentalEtcdArgs are the experimental etcd flags in the running and the desired configuration.
 	ExperimentalEtcdArgs []string

@@ -27,6 +27,9 @@ func (s Subject) review(in machineconfig.Input, desired, running []byte) (warnin
 		if !bytes.Equal(desired, running) { // Describing is half of the cost of a restart.
 			previous, err = spec.Describe(s.Cluster, s.Machine, in, running)
 		}
+		if previous.BootVersion, _ = s.Live.TalosVersion.Get(); !s.talosBuild().IsDue() {
+			c.BootVersion = previous.BootVersion
+		}
 		// A newer Talos version can have settings that this provider cannot read.
 		if c.IsUncertain, c.IsUnreadable = false, err != nil; err == nil {
 			c.Previous = &previous
@@ -42,4 +45,17 @@ func (s Subject) review(in machineconfig.Input, desired, running []byte) (warnin
 		}
 	}
 	return warnings, refusal
+}
+
+// precedesUpgrade reports whether the desired configuration removes a setting with which the next Talos version must not boot.
+func (c *comparison) precedesUpgrade(desired []byte) bool {
+	if !c.talos.IsDue() {
+		return false
+	}
+	from, _ := machineconfig.SettingsOf(c.actual.Active) // The review has already handled an unreadable configuration.
+	if len(from.Unusable) == 0 {
+		return false
+	}
+	to, _ := machineconfig.SettingsOf(desired)
+	return rules.PrecedesUpgrade(from, to, c.talos.Desired)
 }

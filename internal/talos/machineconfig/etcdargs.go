@@ -8,7 +8,13 @@ import (
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
 
 	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
+
+// firstWithEtcd37 is the first Talos version that reserves etcd37Args.
+const firstWithEtcd37 = "v1.14.0"
+
+var etcd37Args = []string{"feature-gates", "listen-client-http-urls", "tls-min-version", "watch-progress-notify-interval"}
 
 // reservedEtcdArgs returns the etcd arguments that a Talos version sets and does not allow in extraArgs.
 func reservedEtcdArgs(talos string) []string {
@@ -17,11 +23,27 @@ func reservedEtcdArgs(talos string) []string {
 		"auto-tls", "client-cert-auth", "cert-file", "key-file", "trusted-ca-file",
 		"peer-auto-tls", "peer-client-cert-auth", "peer-cert-file", "peer-key-file", "peer-trusted-ca-file",
 	}
-	if compat.Newer("v1.14.0", talos) {
+	if compat.Newer(firstWithEtcd37, talos) {
 		return append(always,
 			"experimental-initial-corrupt-check", "experimental-compact-hash-check-enabled", "experimental-watch-progress-notify-interval")
 	}
-	return append(always, "feature-gates", "listen-client-http-urls", "tls-min-version", "watch-progress-notify-interval")
+	return append(always, etcd37Args...)
+}
+
+// newlyReservedEtcdArgs returns the etcd arguments that a machine can run, but must lose before a Talos upgrade.
+func newlyReservedEtcdArgs(c coreconfig.Provider) []facts.UnusableSetting {
+	if c.Machine() == nil || !c.Machine().Type().IsControlPlane() {
+		return nil
+	}
+	var all []facts.UnusableSetting
+	extra := c.Cluster().Etcd().ExtraArgs()
+	for _, arg := range etcd37Args {
+		if _, isSet := extra[arg]; isSet {
+			problem := fmt.Sprintf("extraArgs of etcd has the reserved argument %q", arg)
+			all = append(all, facts.UnusableSetting{Problem: problem, Since: firstWithEtcd37})
+		}
+	}
+	return all
 }
 
 // checkEtcdArgs returns an error if a control plane node would not start etcd. Talos accepts the configuration, and detects a reserved

@@ -9,6 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/block"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/talos/componentconfig"
 )
 
 // SettingsOf returns the values of a configuration that the validation rules read.
@@ -17,7 +18,7 @@ func SettingsOf(data []byte) (facts.Settings, error) {
 	if err != nil {
 		return facts.Settings{}, errUnreadable
 	}
-	s := facts.Settings{Network: networkOf(c)}
+	s := facts.Settings{Network: networkOf(c), Unusable: append(componentconfig.Unusable(c), newlyReservedEtcdArgs(c)...)}
 	if n := c.K8sNetworkConfig(); n != nil {
 		s.PodCIDRs, s.ServiceCIDRs, s.DNSDomain = n.PodCIDRs(), n.ServiceCIDRs(), n.DNSDomain()
 	}

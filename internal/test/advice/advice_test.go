@@ -43,7 +43,7 @@ var all = [][]story{
 	configStories, versionStories, upgradeStories, manifestStories, topologyStories, inventoryStories, rejoinStories,
 	approvalStories, operationStories, restoreStories, rotationStories, policyStories, recoveryStories, evictionStories,
 	rollbackStories, limitStories, hardwareStories, factoryStories, disposableStories, classStories, vmStories, classAdmissionStories,
-	replacementStories, failedChangeStories, volumeStories, imageStories, installedStories, selfManagedStories,
+	replacementStories, failedChangeStories, volumeStories, imageStories, installedStories, selfManagedStories, settingStories,
 }
 
 func TestMain(m *testing.M) {

@@ -148,9 +148,13 @@ var layout = map[string]layer{
 	"internal/talos/machineconfig": {
 		imports: []string{
 			"internal/compat", "internal/decide/facts", "internal/decide/installer", "internal/quota", "internal/redact",
-			"internal/talos/address",
+			"internal/talos/address", "internal/talos/componentconfig",
 		},
 		never: both(noKubernetes, noGRPC),
+	},
+	"internal/talos/componentconfig": {
+		imports: []string{"internal/decide/facts"},
+		never:   both(noKubernetes, noGRPC),
 	},
 	"internal/redact":   {never: both(noKubernetes, noTalosAPI)},
 	"internal/eviction": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},

@@ -249,7 +249,7 @@ func (t *tenants) addCheckedObjects(ctx context.Context) error {
 // addPatches gives all machines of the heavy cluster one patch with nearly 100,000 keys and values, and one with a manifest of 1 MiB.
 func (t *tenants) addPatches(ctx context.Context) error {
 	var values strings.Builder
-	values.WriteString("machine:\n kubelet:\n  extraConfig:\n")
+	values.WriteString("machine:\n kubelet:\n  credentialProviderConfig:\n") // Talos ignores unknown fields here.
 	for i := range 49 * 1000 {
 		if i%1000 == 0 {
 			fmt.Fprintf(&values, "   map%d:\n", i)
