@@ -114,10 +114,13 @@ func normalize(configs ...*[]byte) bool {
 	written := make([][]byte, len(configs))
 	for i, c := range configs {
 		loaded, err := configloader.NewFromBytes(*c)
+		if err == nil {
+			loaded, err = clone(loaded)
+		}
 		if err != nil {
 			return false
 		}
-		if written[i], err = encode(loaded.Clone()); err != nil {
+		if written[i], err = encode(loaded); err != nil {
 			return false
 		}
 	}

@@ -136,10 +136,15 @@ func loadPatch(p Patch) (loadedPatch, error) {
 }
 
 func (l loadedPatch) apply(c coreconfig.Provider) (coreconfig.Provider, error) {
-	if merge, ok := l.patch.(configpatcher.StrategicMergePatch); ok {
-		return configpatcher.StrategicMerge(c, merge)
+	merge, ok := l.patch.(configpatcher.StrategicMergePatch)
+	if !ok {
+		return l.applyOperations(c)
 	}
-	return l.applyOperations(c)
+	merged, err := configpatcher.StrategicMerge(c, merge)
+	if err != nil {
+		return nil, err
+	}
+	return clone(merged) // Every later step may then copy the configuration.
 }
 
 // A limitError reports that a JSON 6902 operation made the configuration exceed a limit. It quotes nothing from the patch.
