@@ -83,6 +83,8 @@ type Rule struct {
 	Summary string
 	// check returns the message, or an empty string. It inspects one state, unless IsTransition is true.
 	check func(Change) string
+	// checkAdded is like check, but ignores the problems of the previous state. It is set if the rule covers independent settings.
+	checkAdded func(Change) string
 	// IsTransition is true if the rule compares a running machine with its desired state.
 	IsTransition bool
 	// isConfirmable is true if AllowsNetworkChange turns the refusal into a warning.
@@ -133,6 +135,9 @@ func toleratedRules(changes []Change, before *peers) tolerance {
 
 // has reports whether a machine already breaks a rule. A new machine may need a setting that any other machine has.
 func (t tolerance) has(r Rule, c Change) bool {
+	if r.checkAdded != nil && r.checkAdded(c) != "" {
+		return false
+	}
 	return t[r.Name][c.Name] || (c.Previous == nil && len(t[r.Name]) > 0)
 }
 

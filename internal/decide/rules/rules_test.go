@@ -109,10 +109,16 @@ func TestRules(t *testing.T) {
 		"InvalidWithSecrets": {func(c *Change) { c.Settings, c.Invalid, c.IsPartial = facts.Settings{}, "typo", true }, "InvalidWithoutPatch Warning"},
 		"Unusable":           {unusable("", ""), "UnusableSetting Refused"},
 		"UnusableAsBefore":   {unusable("", "", asBefore), "UnusableSetting Warning"},
-		"UnusableLater":      {unusable("v1.14.0", ""), ""},
-		"UnusableInUpgrade":  {unusable("v1.14.0", "", asBefore, upgraded), "UnusableSetting Refused"},
-		"UsableInUpgrade":    {unusable("", "v1.14.0", upgraded), ""},
-		"UpgradeDeferred":    {unusable("", "v1.14.0", upgraded, func(c *Change) { c.BootVersion = "v1.13.9" }), "UnusableSetting Refused"},
+		"AnotherUnusable": {unusable("", "", asBefore, func(c *Change) {
+			c.Unusable = append(c.Unusable, facts.UnusableSetting{Problem: "other"})
+		}), "UnusableSetting Refused"},
+		"UnusableBeforeUpgrade": {unusable("", "v1.14.0", upgraded, func(c *Change) {
+			c.Previous.Unusable = []facts.UnusableSetting{{Problem: "other", Since: "v1.14.0"}}
+		}), "UnusableSetting Refused"},
+		"UnusableLater":     {unusable("v1.14.0", ""), ""},
+		"UnusableInUpgrade": {unusable("v1.14.0", "", asBefore, upgraded), "UnusableSetting Refused"},
+		"UsableInUpgrade":   {unusable("", "v1.14.0", upgraded), ""},
+		"UpgradeDeferred":   {unusable("", "v1.14.0", upgraded, func(c *Change) { c.BootVersion = "v1.13.9" }), "UnusableSetting Refused"},
 	} {
 		c, peer := Change{Machine: plain("a", own), Previous: new(plain("a", own)), IsRunning: true}, Change{Machine: plain("b", second)}
 		peer.Network = static(second)

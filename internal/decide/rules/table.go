@@ -19,7 +19,7 @@ var Table = []Rule{
 		Summary: "A patch without `substitute: true` has `${name}` for a defined variable. Embedded files and manifests are exempt.",
 	},
 	{
-		Name: "UnusableSetting", Result: Refused, check: unusableSetting, needsAllPatches: true,
+		Name: "UnusableSetting", Result: Refused, check: unusableSetting, checkAdded: addedUnusableSetting, needsAllPatches: true,
 		Summary: "The kubelet or a control plane component has a setting that [fails only at the next boot](workflows.md#unusable-settings).",
 	},
 	{

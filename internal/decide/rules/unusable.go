@@ -3,33 +3,63 @@ package rules
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
 func unusableSetting(c Change) string {
-	version := cmp.Or(c.BootVersion, c.TalosVersion)
-	problem := bootProblem(c.Settings, version)
-	if problem == "" {
+	return cmp.Or(addedUnusableSetting(c), describeBoot(c.bootVersion(), bootProblems(c.Settings, c.bootVersion())))
+}
+
+// addedUnusableSetting describes a problem that the previous state does not have.
+func addedUnusableSetting(c Change) string {
+	if c.Previous == nil {
+		return ""
+	}
+	from, to := c.Previous.bootVersion(), c.bootVersion()
+	existing := bootProblems(c.Previous.Settings, from)
+	message := describeBoot(to, without(bootProblems(c.Settings, to), existing))
+	if message == "" && c.IsRunning && CorrectsBoot(c.Previous.Settings, c.Settings, to) {
+		// The machine gets this configuration before its upgrade.
+		return describeBoot(from, without(bootProblems(c.Settings, from), existing))
+	}
+	return message
+}
+
+// CorrectsBoot reports whether a change removes a setting that a Talos version cannot use. Such a change precedes the upgrade to that
+// version.
+func CorrectsBoot(running, desired facts.Settings, version string) bool {
+	return len(without(bootProblems(running, version), bootProblems(desired, version))) > 0
+}
+
+func (m Machine) bootVersion() string { return cmp.Or(m.BootVersion, m.TalosVersion) }
+
+func describeBoot(version string, problems []string) string {
+	if len(problems) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("Talos %s would not start all Kubernetes components after a boot, because %s. Correct or remove that setting in "+
-		"the patch", version, problem)
+		"configPatches", version, problems[0])
 }
 
-// PrecedesUpgrade reports whether a machine needs its desired settings before it boots a Talos version, because that version cannot use
-// the running ones.
-func PrecedesUpgrade(running, desired facts.Settings, version string) bool {
-	return bootProblem(running, version) != "" && bootProblem(desired, version) == ""
-}
-
-// bootProblem describes the first setting that a Talos version cannot use, or returns an empty string.
-func bootProblem(settings facts.Settings, version string) string {
+// bootProblems describes the settings that a Talos version cannot use, in sorted order.
+func bootProblems(settings facts.Settings, version string) []string {
+	var all []string
 	for _, s := range settings.Unusable {
-		if !compat.Newer(s.Since, version) && (s.Before == "" || compat.Newer(s.Before, version)) {
-			return s.Problem
+		if (s.Since == "" || !compat.Newer(s.Since, version)) && (s.Before == "" || compat.Newer(s.Before, version)) {
+			all = append(all, s.Problem)
 		}
 	}
-	return ""
+	slices.Sort(all)
+	return all
+}
+
+// without removes the entries of a sorted list from problems.
+func without(problems, sorted []string) []string {
+	return slices.DeleteFunc(problems, func(p string) bool {
+		_, found := slices.BinarySearch(sorted, p)
+		return found
+	})
 }

@@ -33,7 +33,7 @@ type Talos struct {
 	Image    string
 	ImageErr error
 	// NeedsConfig is true if the installer has its full effect only with the desired configuration, or if the desired version
-	// cannot use the running one.
+	// cannot use the running configuration.
 	NeedsConfig bool
 	// ExperimentalEtcdArgs are the experimental etcd flags in the running and the desired configuration.
 	ExperimentalEtcdArgs []string

@@ -126,7 +126,7 @@ func (c *comparison) renderWithImage(in machineconfig.Input) (config []byte, not
 	if c.result.Warnings = facts.Of(warnings); err != nil {
 		return nil, "", err
 	}
-	c.talos.NeedsConfig = (have.IgnoresImage && desired.AddsGRUBArgs(running)) || c.precedesUpgrade(config)
+	c.talos.NeedsConfig = (have.IgnoresImage && desired.AddsGRUBArgs(running)) || c.correctsBoot(config)
 	c.talos.LosesKernelArgs = have.HasExtraArgs && have.IgnoresImage
 	if notice = installer.KernelArgsNotice(running, want); notice == "" && desired.Patched != "" {
 		notice = installer.PatchNotice

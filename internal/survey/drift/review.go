@@ -47,8 +47,8 @@ func (s Subject) review(in machineconfig.Input, desired, running []byte) (warnin
 	return warnings, refusal
 }
 
-// precedesUpgrade reports whether the desired configuration removes a setting with which the next Talos version must not boot.
-func (c *comparison) precedesUpgrade(desired []byte) bool {
+// correctsBoot reports whether the desired configuration removes a setting with which the next Talos version must not boot.
+func (c *comparison) correctsBoot(desired []byte) bool {
 	if !c.talos.IsDue() {
 		return false
 	}
@@ -57,5 +57,5 @@ func (c *comparison) precedesUpgrade(desired []byte) bool {
 		return false
 	}
 	to, _ := machineconfig.SettingsOf(desired)
-	return rules.PrecedesUpgrade(from, to, c.talos.Desired)
+	return rules.CorrectsBoot(from, to, c.talos.Desired)
 }

@@ -1,7 +1,5 @@
 package componentconfig
 
-import "fmt"
-
 // The arguments that every supported Talos version sets, and does not allow in extraArgs.
 var (
 	kubeletArgs   = []string{"bootstrap-kubeconfig", "cert-dir", "config", "container-runtime", "container-runtime-endpoint", "kubeconfig"}
@@ -17,12 +15,11 @@ var (
 	schedulerArgs = []string{"authentication-kubeconfig", "authorization-kubeconfig", "config", "kubeconfig"}
 )
 
-// findReserved describes the first reserved argument in extra, or returns an empty string.
-func findReserved(component string, extra map[string][]string, reserved ...string) string {
+func findReserved(component string, extra map[string][]string, reserved ...string) (found problems) {
 	for _, arg := range reserved {
 		if _, isSet := extra[arg]; isSet {
-			return fmt.Sprintf("extraArgs of %s has the reserved argument %q", component, arg)
+			found.addf("extraArgs of %s has the reserved argument %q", component, arg)
 		}
 	}
-	return ""
+	return found
 }

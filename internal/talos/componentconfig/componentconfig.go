@@ -4,6 +4,7 @@
 package componentconfig
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
@@ -37,94 +38,89 @@ var newKubeletFields = []struct{ name, since string }{
 	{"tlsCurvePreferences", talos113}, {"memoryReservationPolicy", talos113}, {"defaultPodSysctls", talos114},
 }
 
-// Unusable returns the settings of a configuration that at least one supported Talos version cannot use.
-func Unusable(c config.Config) []facts.UnusableSetting {
-	all := checkKubelet(c)
-	if m := c.Machine(); m != nil && m.Type().IsControlPlane() {
-		all = slices.Concat(all, checkAPIServer(c), checkControllerManager(c), checkScheduler(c))
-	}
-	return slices.DeleteFunc(all, func(s facts.UnusableSetting) bool { return s.Problem == "" })
+type problems []facts.UnusableSetting
+
+func (p *problems) addf(format string, a ...any) {
+	*p = append(*p, facts.UnusableSetting{Problem: fmt.Sprintf(format, a...)})
 }
 
-func checkKubelet(c config.Config) []facts.UnusableSetting {
+// between limits the problems to a range of Talos versions.
+func (p *problems) between(since, before string) {
+	for i := range *p {
+		(*p)[i].Since, (*p)[i].Before = since, before
+	}
+}
+
+// Unusable returns the settings of a configuration that at least one supported Talos version cannot use.
+func Unusable(c config.Config) []facts.UnusableSetting {
+	if m := c.Machine(); m == nil || !m.Type().IsControlPlane() {
+		return checkKubelet(c)
+	}
+	return slices.Concat(checkKubelet(c), checkAPIServer(c), checkControllerManager(c), checkScheduler(c))
+}
+
+func checkKubelet(c config.Config) problems {
 	const file = "the kubelet configuration"
 	kubelet := c.K8sKubeletConfig()
 	if kubelet == nil {
 		return nil
 	}
 	fields := kubelet.ExtraConfig()
-	for _, name := range []string{"logging", "reservedMemory"} { // Only these fields contain quantities.
-		if hasExtremeNumber(fields[name]) {
-			return []facts.UnusableSetting{{Problem: invalidValue(file, name)}}
-		}
-	}
-	all := []facts.UnusableSetting{
-		{Problem: findReserved("the kubelet", kubelet.ExtraArgs(), kubeletArgs...)},
-		{Problem: decode[kubeletConfiguration](file, fields, strict)},
-	}
+	all := append(findReserved("the kubelet", kubelet.ExtraArgs(), kubeletArgs...), decode[kubeletConfiguration](file, fields, strict)...)
 	for _, f := range newKubeletFields {
 		if _, isSet := fields[f.name]; isSet {
 			all = append(all, facts.UnusableSetting{Problem: f.name + " in " + file + " needs Talos " + f.since, Before: f.since})
 		}
 	}
 	if p := c.K8sCredentialProviderConfig(); p != nil {
-		all = append(all, facts.UnusableSetting{
-			Problem: decode[kubeletv1.CredentialProviderConfig]("the credential provider configuration", p.Configuration(), lenient),
-		})
+		all = append(all, decode[kubeletv1.CredentialProviderConfig]("the credential provider configuration", p.Configuration(), lenient)...)
 	}
 	return all
 }
 
-func checkAPIServer(c config.Config) []facts.UnusableSetting {
+func checkAPIServer(c config.Config) problems {
 	const component = "the API server"
 	api := c.K8sAPIServerConfig()
 	if api == nil {
 		return nil
 	}
-	all := []facts.UnusableSetting{{Problem: findReserved(component, api.ExtraArgs(), "tls-min-version"), Since: talos114}}
-	add := func(problem string) { all = append(all, facts.UnusableSetting{Problem: problem}) }
-	add(findReserved(component, api.ExtraArgs(), apiServerArgs...))
-	add(parseResources(component, api.Resources()))
+	all := findReserved(component, api.ExtraArgs(), "tls-min-version")
+	all.between(talos114, "")
+	all = slices.Concat(all, findReserved(component, api.ExtraArgs(), apiServerArgs...), parseResources(component, api.Resources()))
 	if p := c.K8sAuditPolicyConfig(); p != nil {
-		add(decode[auditv1.Policy]("the audit policy", p.Configuration(), strict))
+		all = append(all, decode[auditv1.Policy]("the audit policy", p.Configuration(), strict)...)
 	}
 	if e := c.K8sEtcdEncryptionConfig(); e != nil {
-		add(decode[apiserverv1.EncryptionConfiguration]("the etcd encryption configuration", e.EtcdEncryptionConfig(), strict))
+		all = append(all, decode[apiserverv1.EncryptionConfiguration]("the etcd encryption configuration", e.EtcdEncryptionConfig(), strict)...)
 	}
 	if a := c.K8sAuthenticationConfig(); a != nil {
-		add(decode[apiserverv1beta1.AuthenticationConfiguration]("the authentication configuration", a.Configuration(), lenient))
+		all = append(all, decode[apiserverv1beta1.AuthenticationConfiguration]("the authentication configuration", a.Configuration(), lenient)...)
 	}
 	for _, a := range c.K8sAuthorizerConfigs() {
-		add(decode[apiserverv1.WebhookConfiguration]("an authorization webhook", a.Webhook(), lenient))
+		all = append(all, decode[apiserverv1.WebhookConfiguration]("an authorization webhook", a.Webhook(), lenient)...)
 	}
 	return all
 }
 
-func checkControllerManager(c config.Config) []facts.UnusableSetting {
+func checkControllerManager(c config.Config) problems {
 	const component = "the controller manager"
 	manager := c.K8sControllerManagerConfig()
 	if manager == nil || !manager.Enabled() {
 		return nil
 	}
-	return []facts.UnusableSetting{
-		{Problem: findReserved(component, manager.ExtraArgs(), controllerManagerArgs...)},
-		{Problem: parseResources(component, manager.Resources())},
-	}
+	return append(findReserved(component, manager.ExtraArgs(), controllerManagerArgs...), parseResources(component, manager.Resources())...)
 }
 
-func checkScheduler(c config.Config) []facts.UnusableSetting {
+func checkScheduler(c config.Config) problems {
 	const component = "the scheduler"
-	scheduler := c.K8sSchedulerConfig()
-	if scheduler == nil {
+	s := c.K8sSchedulerConfig()
+	if s == nil {
 		return nil
 	}
-	problem := decode[schedulerv1.KubeSchedulerConfiguration]("the scheduler configuration", scheduler.Config(), lenient)
-	if !scheduler.Enabled() { // Earlier Talos versions also parse the configuration of a disabled scheduler.
-		return []facts.UnusableSetting{{Problem: problem, Before: talos114}}
+	all := decode[schedulerv1.KubeSchedulerConfiguration]("the scheduler configuration", s.Config(), lenient)
+	if !s.Enabled() {
+		all.between("", talos114) // Earlier Talos versions also parse the configuration of a disabled scheduler.
+		return all
 	}
-	return []facts.UnusableSetting{
-		{Problem: problem},
-		{Problem: findReserved(component, scheduler.ExtraArgs(), schedulerArgs...)},
-		{Problem: parseResources(component, scheduler.Resources())},
-	}
+	return slices.Concat(all, findReserved(component, s.ExtraArgs(), schedulerArgs...), parseResources(component, s.Resources()))
 }

@@ -76,6 +76,13 @@ func TestUnusable(t *testing.T) {
 			document("KubeEtcdEncryptionConfig", "config: {resources: [{provider: []}]}"),
 			always(`the etcd encryption configuration has the unknown field "resources[0].provider"`),
 		},
+		"SecretInKey": {
+			document("KubeEtcdEncryptionConfig", "config: {resources: [{providers: [{secretbox: {keys: [{name: a, secret:sesame}]}}]}]}"),
+			always("the etcd encryption configuration has an unknown field, which may lack a space after its colon"),
+		},
+		"SeveralFields": {kubelet("extraConfig: {a: 1, b: 2}"), want{
+			{Problem: `the kubelet configuration has the unknown field "a"`}, {Problem: `the kubelet configuration has the unknown field "b"`},
+		}},
 		"ControllerManager": {cluster(`controllerManager: {extraArgs: {root-ca-file: x}, resources: {limits: {cpu: "1e-999999999"}}}`), want{
 			{Problem: `extraArgs of the controller manager has the reserved argument "root-ca-file"`},
 			{Problem: "resources.limits.cpu of the controller manager is not a quantity such as 500m or 2Gi"},

@@ -19,27 +19,42 @@ const (
 	lenient strictness = false
 )
 
-// decode describes why Talos cannot convert the fields of a file to T, or returns an empty string. It converts each field separately,
-// because a type error names no field and may quote the value.
-func decode[T any](file string, fields map[string]any, s strictness) string {
+// maxProblems limits the result for one file, because admission compares the results of every machine.
+const maxProblems = 32
+
+// quantityFields are the only fields of the decoded files that contain quantities. Both belong to the kubelet.
+var quantityFields = []string{"logging", "reservedMemory"}
+
+// plainField matches an error whose field is safe to display. Without a space after the colon, YAML reads a value as a part of its key.
+var plainField = regexp.MustCompile(`^unknown field "([A-Za-z]+(\[\d+\])?\.){0,8}[A-Za-z_-]{1,48}\d?"$`)
+
+// decode returns the fields of a file that Talos cannot convert to T. It converts each field separately, because a type error names no
+// field and may quote the value.
+func decode[T any](file string, fields map[string]any, s strictness) (found problems) {
+	const invalid = "%s in %s has a value of the wrong type or format"
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
-		err := runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(map[string]any{name: fields[name]}, new(T), s == strict)
-		if unknown, ok := runtime.AsStrictDecodingError(err); ok {
-			return fmt.Sprintf("%s has the %.120s", file, unknown.Errors()[0])
+		if len(found) == maxProblems {
+			break
 		}
-		if err != nil {
-			return invalidValue(file, name)
+		if slices.Contains(quantityFields, name) && hasExtremeNumber(fields[name]) {
+			found.addf(invalid, name, file)
+			continue
+		}
+		err := runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(map[string]any{name: fields[name]}, new(T), s == strict)
+		switch unknown, isUnknown := runtime.AsStrictDecodingError(err); {
+		case isUnknown && plainField.MatchString(unknown.Errors()[0].Error()):
+			found.addf("%s has the %s", file, unknown.Errors()[0])
+		case isUnknown:
+			found.addf("%s has an unknown field, which may lack a space after its colon", file)
+		case err != nil:
+			found.addf(invalid, name, file)
 		}
 	}
-	return ""
+	return found
 }
 
-func invalidValue(file, field string) string {
-	return fmt.Sprintf("%s in %s has a value of the wrong type or format", field, file)
-}
-
-// parseResources describes the first request or limit that is not a quantity, or returns an empty string.
-func parseResources(component string, r config.Resources) string {
+// parseResources returns the requests and limits that are not quantities.
+func parseResources(component string, r config.Resources) (found problems) {
 	for _, f := range []struct{ name, value string }{
 		{"requests.cpu", r.CPURequests()},
 		{"requests.memory", r.MemoryRequests()},
@@ -47,10 +62,10 @@ func parseResources(component string, r config.Resources) string {
 		{"limits.memory", r.MemoryLimits()},
 	} {
 		if f.value != "" && !isQuantity(f.value) {
-			return fmt.Sprintf("resources.%s of %s is not a quantity such as 500m or 2Gi", f.name, component)
+			found.addf("resources.%s of %s is not a quantity such as 500m or 2Gi", f.name, component)
 		}
 	}
-	return ""
+	return found
 }
 
 func isQuantity(text string) bool {

@@ -30,7 +30,7 @@ func reservedEtcdArgs(talos string) []string {
 	return append(always, etcd37Args...)
 }
 
-// newlyReservedEtcdArgs returns the etcd arguments that a machine can run, but must lose before a Talos upgrade.
+// newlyReservedEtcdArgs returns the etcd arguments that a machine can run, but that must be removed before a Talos upgrade.
 func newlyReservedEtcdArgs(c coreconfig.Provider) []facts.UnusableSetting {
 	if c.Machine() == nil || !c.Machine().Type().IsControlPlane() {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-const correctSetting = "Correct or remove that setting in the patch"
+const correctSetting = "Correct or remove that setting in configPatches"
 
 // settingStories follow the messages about a setting that Talos accepts, but cannot use at the next boot.
 var settingStories = []story{
