@@ -114,13 +114,10 @@ func normalize(configs ...*[]byte) bool {
 	written := make([][]byte, len(configs))
 	for i, c := range configs {
 		loaded, err := configloader.NewFromBytes(*c)
-		if err == nil {
-			loaded, err = clone(loaded)
-		}
-		if err != nil {
+		if err != nil || !canClone(loaded.Documents()) {
 			return false
 		}
-		if written[i], err = encode(loaded); err != nil {
+		if written[i], err = encode(loaded.Clone()); err != nil {
 			return false
 		}
 	}

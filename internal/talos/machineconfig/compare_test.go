@@ -203,3 +203,11 @@ func TestTristateString(t *testing.T) {
 		}
 	}
 }
+
+func TestCompareRunningConfigWithDate(t *testing.T) {
+	desired := render(t, func(in *Input) { in.Patches = patches("machine: {pods: [{metadata: {name: placeholder}}]}") })
+	running := strings.Replace(string(desired), "placeholder", "2026-01-01", 1)
+	if got, err := Compare(desired, []byte(running)); err != nil || got.Equal {
+		t.Errorf("Compare(): equal is %t and the error is %v, want a difference", got.Equal, err)
+	}
+}

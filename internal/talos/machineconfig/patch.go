@@ -122,7 +122,10 @@ func loadPatch(p Patch) (loadedPatch, error) {
 	if l.patch, err = configpatcher.LoadPatch(p.Data); err != nil {
 		return malformed(cmp.Or(syntaxProblem(p.Data), describePatchError(err, p.Data)))
 	}
-	if _, ok := l.patch.(configpatcher.StrategicMergePatch); ok {
+	if merge, ok := l.patch.(configpatcher.StrategicMergePatch); ok {
+		if !canClone(merge.Documents()) {
+			return malformed("it has a date, or a key that is not a string, which Talos supports only in quotes")
+		}
 		return l, nil
 	}
 	l.size = meter{}
@@ -136,15 +139,10 @@ func loadPatch(p Patch) (loadedPatch, error) {
 }
 
 func (l loadedPatch) apply(c coreconfig.Provider) (coreconfig.Provider, error) {
-	merge, ok := l.patch.(configpatcher.StrategicMergePatch)
-	if !ok {
-		return l.applyOperations(c)
+	if merge, ok := l.patch.(configpatcher.StrategicMergePatch); ok {
+		return configpatcher.StrategicMerge(c, merge)
 	}
-	merged, err := configpatcher.StrategicMerge(c, merge)
-	if err != nil {
-		return nil, err
-	}
-	return clone(merged) // Every later step may then copy the configuration.
+	return l.applyOperations(c)
 }
 
 // A limitError reports that a JSON 6902 operation made the configuration exceed a limit. It quotes nothing from the patch.

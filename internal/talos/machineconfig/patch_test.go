@@ -68,6 +68,7 @@ func TestInvalidPatches(t *testing.T) {
 		{"a text where a number belongs", false, "cluster:\n  controlPlane:\n    localAPIServerPort: " + sesame + "\n", ""},
 		{"an unquoted date", false, "machine: {pods: [{metadata: {labels: {since: 2026-01-01}}}]}", "only in quotes"},
 		{"a number as a key", false, "machine: {kubelet: {extraConfig: {kubeReserved: {1: " + sesame + "}}}}", "only in quotes"},
+		{"an unquoted date in a document", false, "{apiVersion: v1alpha1, kind: KubeletConfig, config: {a: 2026-01-01}}", "only in quotes"},
 		{"a test that fails", false, `[{"op":"test","path":"/machine/type","value":"` + sesame + `"}]`, "JSON 6902"},
 		{"a path that leads nowhere", false, `[{"op":"replace","path":"/machine/env/A","value":"` + sesame + `"}]`, "/machine/env/A"},
 		{"the main document removed", false, "$patch: delete\n", ""},
