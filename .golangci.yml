@@ -1,7 +1,8 @@
 # Each linter finds real bugs or guards a package boundary. internal/test/arch checks the remaining rules.
 version: "2"
 run:
-  timeout: 20m
+  # With empty caches, the linter first compiles all dependencies.
+  timeout: 40m
   build-tags: [slow]
   # Concurrent runs on one machine, such as CI and an editor, wait for each other instead of failing.
   allow-serial-runners: true
