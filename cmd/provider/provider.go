@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/utils/clock"
 	ctrl "sigs.k8s.io/controller-runtime"
+	ctrlconfig "sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 	metricsserver "sigs.k8s.io/controller-runtime/pkg/metrics/server"
@@ -43,6 +44,9 @@ const (
 
 	// syncTimeout is the timeout of the cache readiness check.
 	syncTimeout = 2 * time.Second
+	// initialListTimeout limits the initial list of each kind, including CRDs. It is long, because the provider exits on timeout, and a
+	// restart would only repeat the list against a slow API server.
+	initialListTimeout = 15 * time.Minute
 )
 
 // A provider holds the controller manager and the Talos connection pool.
@@ -162,6 +166,8 @@ func newManager(cfg *rest.Config, f *options, watched shard.Shard) (ctrl.Manager
 		Scheme: scheme,
 		Cache:  caches,
 		Client: controller.ClientOptions(),
+
+		Controller: ctrlconfig.Controller{CacheSyncTimeout: initialListTimeout},
 
 		LeaderElection:                      f.leaderElection || replicaLock != nil,
 		LeaderElectionID:                    "crossplane-leader-election-provider-ichor" + watched.Suffix(),

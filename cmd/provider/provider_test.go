@@ -23,6 +23,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/kube/shard"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/kit/product"
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
@@ -61,6 +62,8 @@ func TestRun(t *testing.T) {
 		t.Fatalf("parse(...): %v", err)
 	}
 
+	checkInitialListTimeout(t, api.RESTConfig())
+
 	running, signal := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- run(running, f) }()
@@ -91,6 +94,18 @@ func TestRun(t *testing.T) {
 	}
 	if holder := leader(ctx, t, api); holder != "" {
 		t.Errorf("the provider left its Lease to %q: the next one has to wait until it expires", holder)
+	}
+}
+
+// checkInitialListTimeout checks the default of the manager, because the CRD gate of crossplane-runtime has no option for this timeout.
+func checkInitialListTimeout(t *testing.T, cfg *rest.Config) {
+	t.Helper()
+	mgr, err := newManager(cfg, &options{metricsAddress: "0"}, shard.Shard{})
+	if err != nil {
+		t.Fatalf("newManager(...): %v", err)
+	}
+	if got, want := mgr.GetControllerOptions().CacheSyncTimeout, 15*time.Minute; got < want {
+		t.Errorf("the default cache sync timeout is %s, want at least %s", got, want)
 	}
 }
 

@@ -29,10 +29,6 @@ const (
 	startupPeriod = 100 * time.Second
 	// headroom is the ratio of the allowed reconcile rate to the rate that polling requires.
 	headroom = 2
-
-	// syncTimeout limits the initial list of each kind. It is long, because the provider exits on timeout, and a restart would only repeat
-	// the list against a slow API server.
-	syncTimeout = 15 * time.Minute
 )
 
 // A Limiter limits the combined reconcile rate of all controllers in a provider. It is safe for concurrent use.
@@ -63,7 +59,6 @@ func New(clk clock.Clock, poll time.Duration, fixedRate int) *Limiter {
 
 // Options returns controller options with a queue that uses the Limiter.
 func (p *Limiter) Options(kube client.Client, kind client.Object, o controller.Options) controller.Options {
-	o.CacheSyncTimeout = syncTimeout
 	o.NewQueue = func(
 		name string, backoff workqueue.TypedRateLimiter[reconcile.Request],
 	) workqueue.TypedRateLimitingInterface[reconcile.Request] {
