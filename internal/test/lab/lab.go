@@ -130,6 +130,7 @@ func (l *Lab) createDir() error {
 	}
 	l.Dir = dir
 	l.addCleanup(remove)
+	l.addCleanup(l.findPanics) // It runs after the processes have stopped, and before their logs are removed.
 	return nil
 }
 
@@ -206,7 +207,7 @@ func (l *Lab) Program(name string) string { return filepath.Join(l.o.Bin, name) 
 // ProviderLog returns the path of the log that all provider processes append to.
 func (l *Lab) ProviderLog() string { return filepath.Join(l.Dir, "provider.log") }
 
-// Stop stops all processes in reverse order and removes the lab's directory.
+// Stop stops all processes in reverse order and removes the lab's directory. It returns an error if the product has logged a panic.
 func (l *Lab) Stop() error {
 	var errs []error
 	for i := len(l.cleanups) - 1; i >= 0; i-- {
@@ -411,8 +412,8 @@ func awaitWebhooks(ctx context.Context, p *labkube.Process, webhook netip.AddrPo
 // ProviderPID returns the process ID of the provider.
 func (l *Lab) ProviderPID() int { return l.provider.PID() }
 
-// KillProvider sends SIGKILL to the provider.
-func (l *Lab) KillProvider() error { return l.provider.Kill() }
+// KillProvider sends SIGKILL to the provider. It returns an error if the provider had already exited unexpectedly.
+func (l *Lab) KillProvider() error { return errors.Join(l.provider.Err(), l.provider.Kill()) }
 
 func (l *Lab) installWebhooks(ctx context.Context) error {
 	if err := l.AwaitProvider(ctx); err != nil {

@@ -20,7 +20,9 @@ func (c *campaign) killProvider(ctx context.Context, e Event) (string, error) {
 	return c.withProvider(ctx, e, func(ctx context.Context, on bool) error {
 		if on {
 			c.watch.note((*judge).goes)
-			return c.lab.KillProvider()
+			err := c.lab.KillProvider()
+			c.fail(err) // The restart would otherwise hide an earlier exit.
+			return err
 		}
 		// Without an API server it would end at once, as in a pod that is started again and again.
 		c.management.Lock()
