@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -94,7 +95,7 @@ func run(ctx context.Context, bin string, args ...string) error {
 	err = c.run(limited)
 	// Ctrl-C is the normal end of an interactive lab, but a limit is not.
 	if limited.Err() != nil && (err != nil || ctx.Err() == nil) {
-		return fmt.Errorf("stopped early: %w", context.Cause(limited))
+		return errors.Join(fmt.Errorf("stopped early: %w", context.Cause(limited)), err)
 	}
 	return err
 }

@@ -130,7 +130,7 @@ func (l *Lab) createDir() error {
 	}
 	l.Dir = dir
 	l.addCleanup(remove)
-	l.addCleanup(l.findPanics) // It runs after the processes have stopped, and before their logs are removed.
+	l.addCleanup(l.findPanics) // The search runs after the processes have stopped, and before their logs are removed.
 	return nil
 }
 

@@ -14,7 +14,7 @@ import (
 // stackLines is the number of log lines that the report of a panic includes.
 const stackLines = 30
 
-// findPanics returns the first panic in each log of the provider and the function. No other check would notice one, because
+// findPanics returns the first panic in each log of the provider and the function. Other checks can miss a panic, because
 // controller-runtime recovers from panics, and the lab restarts packages as a kubelet would.
 func (l *Lab) findPanics() error {
 	packageLogs, err := fs.Glob(os.DirFS(l.Dir), "crossplane/*-ichor-*.log")
@@ -48,8 +48,8 @@ func findPanic(path string) (err error) {
 	return fmt.Errorf("%s reports a panic:\n%s", filepath.Base(path), strings.Join(stack, "\n"))
 }
 
-// isPanic recognizes the messages of the Go runtime, apimachinery and net/http.
+// isPanic recognizes the messages of the Go runtime, apimachinery, net/http and package consistent.
 func isPanic(line string) bool {
 	return strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") ||
-		strings.Contains(line, "Observed a panic") || strings.Contains(line, ": panic serving ")
+		strings.Contains(line, "Observed a panic") || strings.Contains(line, ": panic serving ") || strings.Contains(line, "shared read: panic: ")
 }

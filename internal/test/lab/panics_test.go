@@ -14,6 +14,7 @@ func TestStopReportsPanics(t *testing.T) {
 		"Crash":        {"provider.log", "panic: runtime error", "panic: runtime error\nmain.go:1"},
 		"Recovered":    {"provider.log", "ERROR\tObserved a panic\t{}", "Observed a panic"},
 		"HTTPHandler":  {"provider.log", "12:00:00 http: panic serving 127.0.0.1:1", "panic serving"},
+		"SharedRead":   {"provider.log", "DEBUG\tcannot complete the shared read: panic: runtime error", "shared read"},
 		"Package":      {"crossplane/provider-ichor-1a2b.log", "fatal error: concurrent map writes", "concurrent map writes"},
 		"Function":     {"crossplane/function-ichor-topology-1a2b.log", "panic: runtime error", "function-ichor-topology"},
 		"LongLine":     {"provider.log", strings.Repeat("x", 1<<20) + "\npanic: runtime error", "panic: runtime error"},
