@@ -11,8 +11,6 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/backoff"
 	"sigs.k8s.io/yaml"
 
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
@@ -21,13 +19,6 @@ import (
 // etcdTimeout is the dial timeout for an etcd member.
 const etcdTimeout = 3 * time.Second
 
-// etcdReconnect has a constant delay. The default delay grows to two minutes while a machine runs no etcd, and a monitor would then keep
-// an outdated member list after that machine has joined.
-var etcdReconnect = grpc.ConnectParams{
-	Backoff:           backoff.Config{BaseDelay: awaitInterval, Multiplier: 1, MaxDelay: awaitInterval},
-	MinConnectTimeout: 20 * time.Second, // The default of gRPC.
-}
-
 // EtcdURL returns the client URL of the etcd member on a machine.
 func EtcdURL(address string) string { return "https://" + net.JoinHostPort(address, "2379") }
 
@@ -35,7 +26,6 @@ func EtcdURL(address string) string { return "https://" + net.JoinHostPort(addre
 func DialEtcd(ctx context.Context, endpoint string, config *tls.Config) (*clientv3.Client, error) {
 	c, err := clientv3.New(clientv3.Config{
 		Endpoints: []string{endpoint}, TLS: config, DialTimeout: etcdTimeout, Context: ctx, Logger: zap.NewNop(),
-		DialOptions: []grpc.DialOption{grpc.WithConnectParams(etcdReconnect)},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("cannot create an etcd client: %w", err)

@@ -262,6 +262,8 @@ func (m *monitor) ask(ctx context.Context, machine string, c *clientv3.Client) v
 		return v
 	}
 	_ = conn.Close() // It was only to see who listens.
+	// The reconnection delay grows to two minutes while a machine runs no etcd, and would hide the member list of a new member.
+	c.ActiveConnection().ResetConnectBackoff()
 	status, err := c.Status(ctx, endpoint)
 	if err != nil {
 		// Its own words say that it is down; silence says nothing.
