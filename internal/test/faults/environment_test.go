@@ -80,7 +80,7 @@ func newWorld(t *testing.T, changes ...func(*simulator.Options)) *world {
 	w.endpoint = fmt.Sprintf("https://%s", net.JoinHostPort(subnet.Masked().Addr().Next().Next().String(), "6443"))
 	w.nobody = netip.AddrFrom4([4]byte{subnet.Addr().As4()[0], subnet.Addr().As4()[1], subnet.Addr().As4()[2], 250}).String()
 	options := simulator.Options{
-		Dir: t.TempDir(), Subnet: subnet, Scale: scale, Kubernetes: true, Binaries: binaries,
+		Dir: t.TempDir(), Subnet: subnet, Scale: scale, Kubernetes: true, Binaries: binaries, EtcdProcesses: true,
 		SharedAPIServer: true, // a world for each fault, and none of them is about one API server
 	}
 	for _, change := range changes {

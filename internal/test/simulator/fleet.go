@@ -39,6 +39,9 @@ type Options struct {
 	// that, and an older Talos no longer gets along with what it has written. Without it they run etcd 3.6 as all others do, and only
 	// say that it is 3.7: there is a way back that real machines do not have.
 	Binaries Binaries
+	// EtcdProcesses runs etcd 3.6 as child processes of Binaries.Etcd. With the race detector on a busy host, embedded members respond so
+	// slowly that an API server needs more than a minute to start.
+	EtcdProcesses bool
 	// Behind is where the Kubernetes API answers instead of at the declared endpoint, if somebody else stands there. Nodes use it, too.
 	Behind netip.Addr
 	// Light leaves out what thousands of machines would cost: they do not list the members of their cluster, workers hear of their Nodes

@@ -116,7 +116,7 @@ func (s *system) etcdBinary() string {
 		return binaries.Etcd37
 	}
 	// An older etcd may panic over the data of a newer one, which must end nothing else.
-	if s.m.ranEtcd37.Load() {
+	if s.m.ranEtcd37.Load() || s.m.fleet.opts.EtcdProcesses {
 		return binaries.Etcd
 	}
 	return ""
