@@ -37,8 +37,8 @@ type monitor struct {
 	fleet   *lab.Fleet
 	tls     *tls.Config
 	nodes   kubernetes.Interface
-	members map[string]*clientv3.Client // by machine
-	names   map[string]string           // of machines, by address
+	members map[string]string // etcd client URLs, by machine
+	names   map[string]string // of machines, by address
 	tell    func(format string, args ...any)
 
 	cancel context.CancelFunc
@@ -78,7 +78,7 @@ func watch(
 		fleet:    fleet,
 		tls:      config,
 		nodes:    nodes,
-		members:  map[string]*clientv3.Client{},
+		members:  map[string]string{},
 		names:    map[string]string{},
 		tell:     tell,
 		cancel:   cancel,
@@ -94,7 +94,6 @@ func watch(
 	}
 	if err != nil {
 		cancel()
-		m.close()
 		return nil, err
 	}
 	go m.run(watching)
@@ -233,9 +232,9 @@ func (m *monitor) views(ctx context.Context) []view {
 	var views []view
 	var mu sync.Mutex
 	var all sync.WaitGroup
-	for machine, c := range m.members {
+	for machine, endpoint := range m.members {
 		all.Go(func() {
-			v := m.ask(ctx, machine, c)
+			v := m.ask(ctx, machine, endpoint)
 			mu.Lock()
 			defer mu.Unlock()
 			views = append(views, v)
@@ -247,11 +246,10 @@ func (m *monitor) views(ctx context.Context) []view {
 }
 
 // ask one machine. Where nothing listens a client would try again and again, so that is found out before.
-func (m *monitor) ask(ctx context.Context, machine string, c *clientv3.Client) view {
+func (m *monitor) ask(ctx context.Context, machine, endpoint string) view {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	v := view{machine: machine}
-	endpoint := c.Endpoints()[0]
 	at, err := url.Parse(endpoint)
 	if err != nil {
 		return v
@@ -262,9 +260,15 @@ func (m *monitor) ask(ctx context.Context, machine string, c *clientv3.Client) v
 		return v
 	}
 	_ = conn.Close() // It was only to see who listens.
-	// The reconnection delay grows to two minutes while a machine runs no etcd, and would hide the member list of a new member.
-	c.ActiveConnection().ResetConnectBackoff()
-	status, err := c.Status(ctx, endpoint)
+	// A long-lived client would hide a new member: its reconnection delay grows to two minutes while the machine runs no etcd.
+	c, err := lab.DialEtcd(ctx, endpoint, m.tls)
+	if err != nil {
+		return v
+	}
+	defer c.Close() //nolint:errcheck // The client only reads.
+	// c.Status would open a second connection.
+	maintenance := clientv3.NewMaintenanceFromMaintenanceClient(clientv3.RetryMaintenanceClient(c, c.ActiveConnection()), c)
+	status, err := maintenance.Status(ctx, endpoint)
 	if err != nil {
 		// Its own words say that it is down; silence says nothing.
 		v.known = ctx.Err() == nil && !errors.Is(err, context.DeadlineExceeded)
@@ -309,7 +313,7 @@ func (m *monitor) cordons(ctx context.Context) []string {
 	return out
 }
 
-// discover creates an etcd client for each new machine, and returns the stages of the running machines. The clients end with ctx.
+// discover records the address of each new machine, and returns the stages of the running machines.
 func (m *monitor) discover(ctx context.Context) (map[string]string, error) {
 	all, err := m.fleet.Machines(ctx)
 	if err != nil {
@@ -322,12 +326,8 @@ func (m *monitor) discover(ctx context.Context) (map[string]string, error) {
 		if machine.PoweredOn {
 			stages[machine.Name] = machine.Stage
 		}
-		if m.members[machine.Name] == nil {
-			c, err := lab.DialEtcd(ctx, lab.EtcdURL(machine.Address), m.tls)
-			if err != nil {
-				return nil, err
-			}
-			m.names[machine.Address], m.members[machine.Name] = machine.Name, c
+		if m.members[machine.Name] == "" {
+			m.names[machine.Address], m.members[machine.Name] = machine.Name, lab.EtcdURL(machine.Address)
 		}
 	}
 	return stages, nil
@@ -351,12 +351,5 @@ func (m *monitor) broken() []Violation {
 func (m *monitor) stop() error {
 	m.cancel()
 	<-m.done
-	m.close()
 	return m.ledger.stop()
-}
-
-func (m *monitor) close() {
-	for _, c := range m.members {
-		_ = c.Close() // Its context has ended, which is all that it could say.
-	}
 }

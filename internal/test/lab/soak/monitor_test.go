@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"sigs.k8s.io/yaml"
 
 	"github.com/maesh/provider-ichor/internal/test/lab"
@@ -33,14 +32,10 @@ func TestViews(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &monitor{members: map[string]*clientv3.Client{}, names: map[string]string{}}
-	t.Cleanup(m.close)
+	m := &monitor{tls: config, members: map[string]string{}, names: map[string]string{}}
 	for i, endpoint := range endpoints {
 		name := fmt.Sprintf("m%d", i)
-		m.names[host(i)] = name
-		if m.members[name], err = lab.DialEtcd(t.Context(), endpoint, config); err != nil {
-			t.Fatal(err)
-		}
+		m.names[host(i)], m.members[name] = name, endpoint
 	}
 	sees := func(want string) {
 		t.Helper()
