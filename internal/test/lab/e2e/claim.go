@@ -2,9 +2,7 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -12,7 +10,6 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
@@ -152,59 +149,4 @@ func (e *E2E) responsive(ctx context.Context, status corev1.ConditionStatus) err
 		return err
 	}
 	return wants(x, "Responsive", status)
-}
-
-// settled waits until what the last change has left to say is said.
-func (e *E2E) settled(ctx context.Context) error {
-	err := e.quiet(ctx, 2*poll)
-	if err == nil {
-		return nil
-	}
-	e.sayf("        %s\n", strings.ReplaceAll(err.Error(), "\n", "; "))
-	return e.quiet(ctx, 2*poll)
-}
-
-// quiet wants no write to any managed resource for a while.
-func (e *E2E) quiet(ctx context.Context, d time.Duration) error {
-	before, err := e.versions(ctx)
-	if err != nil {
-		return err
-	}
-	if err := lab.Pause(ctx, d); err != nil {
-		return err
-	}
-	after, err := e.versions(ctx)
-	if err != nil {
-		return err
-	}
-	var errs []error
-	for name, version := range after {
-		if before[name] != version {
-			errs = append(errs, fmt.Errorf("%s was written within %s", name, d))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// versions of all managed resources. Each write makes a new one.
-func (e *E2E) versions(ctx context.Context) (map[string]string, error) {
-	out := map[string]string{}
-	clusters := &v1alpha1.TalosClusterList{}
-	if err := e.kube.List(ctx, clusters); err != nil {
-		return nil, err
-	}
-	for i := range clusters.Items {
-		out["TalosCluster "+clusters.Items[i].GetName()] = clusters.Items[i].GetResourceVersion()
-	}
-	machines, err := e.machines(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for i := range machines {
-		out["TalosMachine "+machines[i].GetName()] = machines[i].GetResourceVersion()
-	}
-	if len(machines) == 0 {
-		return nil, errors.New("no TalosMachines exist")
-	}
-	return out, nil
 }
