@@ -278,6 +278,9 @@ func (b *bench) wakesUp() {
 // tearsDown: the PKI stays while a machine is there, and nothing is left in the end.
 func (b *bench) tearsDown() {
 	b.t.Helper()
+	// The external name marks the machine as configured. A teardown does not wait for a machine that was never configured.
+	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "cp-1"}}
+	b.change(m, func() { meta.SetExternalName(m, "00000000-0000-4000-8000-000000000001") })
 	c := b.cluster()
 	if err := b.Delete(b.ctx, c); err != nil {
 		b.t.Fatalf("cannot delete the TalosCluster: %v", err)
@@ -292,13 +295,19 @@ func (b *bench) tearsDown() {
 	}
 	b.eventually("a delete that nobody allowed is refused", removal("NotAllowed"))
 	b.change(c, func() { meta.AddAnnotations(c, map[string]string{v1alpha1.AnnotationAllowDelete: "true"}) })
+	b.eventually("the teardown waits for the unreachable machine", func() string {
+		b.find(m, ns, m.Name)
+		if r := m.GetCondition(v1alpha1.TypeRemoval); r.Reason != reasons.MachineUnreachable {
+			return fmt.Sprintf("Removal is %s: %s", r.Reason, r.Message)
+		}
+		return ""
+	})
 	b.eventually("the machine is awaited", removal(reasons.AwaitingMachines))
 	pki := &corev1.Secret{}
 	if !b.find(pki, ns, connect.PKISecretName(cluster)) || pki.DeletionTimestamp != nil {
 		b.t.Fatalf("the PKI did not outlive the machine")
 	}
 
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "cp-1"}}
 	b.change(m, func() {
 		m.SetManagementPolicies(xpv2.ManagementPolicies{xpv2.ManagementActionObserve, xpv2.ManagementActionCreate, xpv2.ManagementActionUpdate})
 	})
