@@ -1,38 +1,80 @@
 package e2e
 
 import (
+	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/watch"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-func TestCheckWrites(t *testing.T) {
-	cluster := func(version string, size int64, healthy string) managedResources {
+// A replay lists one TalosCluster, and sends its events only to a watch that starts at the version of that list.
+type replay struct {
+	client.WithWatch
+	listed *v1alpha1.TalosCluster
+	events []watch.Event
+}
+
+const listVersion = "7"
+
+func (r replay) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
+	if l, ok := list.(*v1alpha1.TalosClusterList); ok {
+		l.ResourceVersion, l.Items = listVersion, []v1alpha1.TalosCluster{*r.listed}
+	}
+	return nil
+}
+
+func (r replay) Watch(_ context.Context, _ client.ObjectList, opts ...client.ListOption) (watch.Interface, error) {
+	w := watch.NewRaceFreeFake()
+	if (&client.ListOptions{}).ApplyOptions(opts).AsListOptions().ResourceVersion == listVersion {
+		for _, e := range r.events {
+			w.Action(e.Type, e.Object)
+		}
+	}
+	return w, nil
+}
+
+func TestCheckNoWrites(t *testing.T) {
+	cluster := func(first, second int64, healthy string) *v1alpha1.TalosCluster {
 		c := &v1alpha1.TalosCluster{}
-		c.SetResourceVersion(version)
-		c.SetConditions(xpv2.Available())
-		c.Status.AtProvider.Etcd.Members = []v1alpha1.EtcdMemberObservation{{ID: "a1", DatabaseMiB: size, Healthy: healthy}}
-		return managedResources{"TalosCluster three": c}
+		c.Status.AtProvider.Etcd.Members = []v1alpha1.EtcdMemberObservation{
+			{ID: "a1", DatabaseMiB: first, Healthy: healthy}, {ID: "b2", DatabaseMiB: second},
+		}
+		return c
+	}
+	write := func(first, second int64, healthy string) watch.Event {
+		return watch.Event{Type: watch.Modified, Object: cluster(first, second, healthy)}
 	}
 	for name, tc := range map[string]struct {
-		after       managedResources
-		wantResized bool
-		wantErr     string
+		events  []watch.Event
+		wantErr string
 	}{
-		"NoWrite":        {after: cluster("1", 3, "yes")},
-		"Size":           {after: cluster("2", 4, "yes"), wantResized: true},
-		"SizeAndHealth":  {after: cluster("2", 4, "unknown"), wantErr: "unknown"},
-		"RevertedChange": {after: cluster("3", 3, "yes"), wantErr: "without a lasting change"},
-		"NewObject":      {after: managedResources{"TalosMachine w-1": &v1alpha1.TalosMachine{}}, wantErr: "w-1 was created"},
+		"NoWrite":               {},
+		"OneSizePerMember":      {events: []watch.Event{write(4, 3, "yes"), write(4, 4, "yes")}},
+		"SecondSize":            {[]watch.Event{write(4, 3, "yes"), write(3, 3, "yes")}, "DatabaseMiB"},
+		"UnknownSize":           {[]watch.Event{write(0, 3, "yes")}, "DatabaseMiB"},
+		"SizeAndHealth":         {[]watch.Event{write(4, 3, "unknown")}, "unknown"},
+		"RevertedChangeAndSize": {[]watch.Event{write(3, 3, "unknown"), write(3, 3, "yes"), write(4, 3, "yes")}, "unknown"},
+		"WriteWithoutChange":    {[]watch.Event{write(3, 3, "yes")}, "was written"},
+		"Created":               {[]watch.Event{{Type: watch.Added, Object: cluster(3, 3, "yes")}}, "ADDED"},
+		"Deleted":               {[]watch.Event{{Type: watch.Deleted, Object: cluster(3, 3, "yes")}}, "DELETED"},
+		"FailedWatch":           {[]watch.Event{{Type: watch.Error, Object: &metav1.Status{Message: "too old"}}}, "too old"},
+		"ClosedWatch":           {[]watch.Event{{}}, "ended early"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			resized, err := checkWrites(cluster("1", 3, "yes"), tc.after)
-			if resized != tc.wantResized || (err == nil) != (tc.wantErr == "") || (err != nil && !strings.Contains(err.Error(), tc.wantErr)) {
-				t.Errorf("checkWrites() = %t, %v; want %t, %q", resized, err, tc.wantResized, tc.wantErr)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				kube := replay{listed: cluster(3, 3, "yes"), events: tc.events}
+				err := checkNoWrites(t.Context(), kube, &v1alpha1.TalosClusterList{}, time.Minute)
+				if (err == nil) != (tc.wantErr == "") || (err != nil && !strings.Contains(err.Error(), tc.wantErr)) {
+					t.Errorf("checkNoWrites() = %v, want %q", err, tc.wantErr)
+				}
+			})
 		})
 	}
 }
