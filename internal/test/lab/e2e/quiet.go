@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -16,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab"
 )
 
 // settled waits for the status updates that follow a change.
@@ -42,59 +44,74 @@ func (e *E2E) quiet(ctx context.Context, d time.Duration) error {
 	return g.Wait()
 }
 
-// checkNoWrites watches one kind for the whole period d, and describes each unexpected write.
+// checkNoWrites reports an unexpected write to one kind during the next period d.
 func checkNoWrites(ctx context.Context, kube client.WithWatch, list client.ObjectList, d time.Duration, opts ...client.ListOption) error {
-	if err := kube.List(ctx, list, opts...); err != nil {
-		return err
-	}
-	checker, err := newWriteChecker(list)
+	first, version, err := listObjects(ctx, kube, list, opts)
 	if err != nil {
 		return err
 	}
-	w, err := kube.Watch(ctx, list, append(opts, &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: list.GetResourceVersion()}})...)
+	w, err := kube.Watch(ctx, list, append(opts, &client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: version}})...)
 	if err != nil {
 		return err
 	}
 	defer w.Stop()
-	var errs []error
-	for end := time.After(d); ; {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-end:
-			return errors.Join(errs...)
-		case event := <-w.ResultChan():
-			o, ok := event.Object.(client.Object)
-			if !ok {
-				return fmt.Errorf("the watch of %T ended early: %v", list, event.Object)
-			}
-			errs = append(errs, checker.check(event.Type, o))
-		}
+	if err := lab.Pause(ctx, d); err != nil {
+		return err
 	}
+	last, _, err := listObjects(ctx, kube, list, opts)
+	if err != nil {
+		return err
+	}
+	return writeChecker{previous: first, resized: map[string]bool{}}.checkUntil(w, last)
+}
+
+type objectsByKey map[client.ObjectKey]client.Object
+
+// listObjects returns at least one object, and the resource version of the list. It does not change empty.
+func listObjects(ctx context.Context, kube client.Reader, empty client.ObjectList, opts []client.ListOption) (objectsByKey, string, error) {
+	list, _ := empty.DeepCopyObject().(client.ObjectList)
+	if err := kube.List(ctx, list, opts...); err != nil {
+		return nil, "", err
+	}
+	if meta.LenList(list) == 0 {
+		return nil, "", fmt.Errorf("the %T is empty", list)
+	}
+	out := objectsByKey{}
+	return out, list.GetResourceVersion(), meta.EachListItem(list, func(item runtime.Object) error {
+		o, _ := item.(client.Object)
+		out[client.ObjectKeyFromObject(o)] = o
+		return nil
+	})
 }
 
 // A writeChecker compares each write with the previous version of its object. An etcd database also grows in an idle cluster, so each
 // member may report one new size. No other write is allowed.
 type writeChecker struct {
-	previous map[client.ObjectKey]client.Object
+	previous objectsByKey
 	// resized has the IDs of the members that have reported a new size.
 	resized map[string]bool
 }
 
-func newWriteChecker(list client.ObjectList) (*writeChecker, error) {
-	if meta.LenList(list) == 0 {
-		return nil, fmt.Errorf("the %T is empty", list)
-	}
-	c := &writeChecker{previous: map[client.ObjectKey]client.Object{}, resized: map[string]bool{}}
-	return c, meta.EachListItem(list, func(item runtime.Object) error {
-		if o, ok := item.(client.Object); ok {
-			c.previous[client.ObjectKeyFromObject(o)] = o
+// checkUntil checks all events up to the versions in last, and stops at the first unexpected write.
+func (c writeChecker) checkUntil(w watch.Interface, last objectsByKey) error {
+	for !maps.EqualFunc(c.previous, last, func(a, b client.Object) bool { return a.GetResourceVersion() == b.GetResourceVersion() }) {
+		select {
+		case <-time.After(time.Minute):
+			return errors.New("an object was written, but the watch did not report it")
+		case event := <-w.ResultChan():
+			o, ok := event.Object.(client.Object)
+			if !ok {
+				return fmt.Errorf("the watch ended early: %v", event.Object)
+			}
+			if err := c.check(event.Type, o); err != nil {
+				return err
+			}
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
-func (c *writeChecker) check(event watch.EventType, after client.Object) error {
+func (c writeChecker) check(event watch.EventType, after client.Object) error {
 	key := client.ObjectKeyFromObject(after)
 	before := c.previous[key]
 	c.previous[key] = after
@@ -111,7 +128,7 @@ func (c *writeChecker) check(event watch.EventType, after client.Object) error {
 }
 
 // applySizes copies each allowed new database size to before, and reports whether there was one. A size of zero is unknown.
-func (c *writeChecker) applySizes(before, after []v1alpha1.EtcdMemberObservation) bool {
+func (c writeChecker) applySizes(before, after []v1alpha1.EtcdMemberObservation) bool {
 	applied := false
 	for i := range min(len(before), len(after)) {
 		id, from, to := after[i].ID, before[i].DatabaseMiB, after[i].DatabaseMiB

@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"context"
+	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -14,26 +16,34 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// A replay lists one TalosCluster, and sends its events only to a watch that starts at the version of that list.
+// A replay serves one TalosCluster. A watch from its listed version starts the events, each of which increments that version.
 type replay struct {
 	client.WithWatch
 	listed *v1alpha1.TalosCluster
 	events []watch.Event
 }
 
-const listVersion = "7"
+// lost is the type of an event that the watch never delivers.
+const lost watch.EventType = "LOST"
 
 func (r replay) List(_ context.Context, list client.ObjectList, _ ...client.ListOption) error {
 	if l, ok := list.(*v1alpha1.TalosClusterList); ok {
-		l.ResourceVersion, l.Items = listVersion, []v1alpha1.TalosCluster{*r.listed}
+		l.ResourceVersion, l.Items = r.listed.ResourceVersion, []v1alpha1.TalosCluster{*r.listed.DeepCopy()}
 	}
 	return nil
 }
 
 func (r replay) Watch(_ context.Context, _ client.ObjectList, opts ...client.ListOption) (watch.Interface, error) {
+	if v := (&client.ListOptions{}).ApplyOptions(opts).AsListOptions().ResourceVersion; v != r.listed.ResourceVersion {
+		return nil, fmt.Errorf("the watch starts at version %q", v)
+	}
 	w := watch.NewRaceFreeFake()
-	if (&client.ListOptions{}).ApplyOptions(opts).AsListOptions().ResourceVersion == listVersion {
-		for _, e := range r.events {
+	for i, e := range r.events {
+		r.listed.ResourceVersion = strconv.Itoa(i + 2)
+		if o, ok := e.Object.(client.Object); ok {
+			o.SetResourceVersion(r.listed.ResourceVersion)
+		}
+		if e.Type != lost {
 			w.Action(e.Type, e.Object)
 		}
 	}
@@ -42,7 +52,7 @@ func (r replay) Watch(_ context.Context, _ client.ObjectList, opts ...client.Lis
 
 func TestCheckNoWrites(t *testing.T) {
 	cluster := func(first, second int64, healthy string) *v1alpha1.TalosCluster {
-		c := &v1alpha1.TalosCluster{}
+		c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "1"}}
 		c.Status.AtProvider.Etcd.Members = []v1alpha1.EtcdMemberObservation{
 			{ID: "a1", DatabaseMiB: first, Healthy: healthy}, {ID: "b2", DatabaseMiB: second},
 		}
@@ -65,6 +75,7 @@ func TestCheckNoWrites(t *testing.T) {
 		"Created":               {[]watch.Event{{Type: watch.Added, Object: cluster(3, 3, "yes")}}, "ADDED"},
 		"Deleted":               {[]watch.Event{{Type: watch.Deleted, Object: cluster(3, 3, "yes")}}, "DELETED"},
 		"FailedWatch":           {[]watch.Event{{Type: watch.Error, Object: &metav1.Status{Message: "too old"}}}, "too old"},
+		"StalledWatch":          {[]watch.Event{{Type: lost}}, "did not report"},
 		"ClosedWatch":           {[]watch.Event{{}}, "ended early"},
 	} {
 		t.Run(name, func(t *testing.T) {
