@@ -206,7 +206,7 @@ func (b *bench) wakesForTwin(m *v1alpha1.TalosMachine) {
 	}
 }
 
-// removesWorker declares a worker whose removal has begun: it takes the lock without asking the machine first.
+// removesWorker declares a worker whose removal has begun. It shares the address of cp-1, so it requests the lock to undo that removal.
 func (b *bench) removesWorker() *v1alpha1.TalosMachine {
 	b.t.Helper()
 	m := &v1alpha1.TalosMachine{

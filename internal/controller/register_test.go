@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/clock"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -36,8 +38,22 @@ const (
 	cluster = "prod"
 )
 
-// never is how often passes repeat by themselves in these tests: whatever happens was woken up by an event.
+// never is an interval that exceeds the duration of these tests.
 const never = time.Hour
+
+// An agingClock can disable the fast polls of a recent transition, which would hide a missing watch.
+type agingClock struct {
+	clock.RealClock
+	allowPolls atomic.Bool
+}
+
+// Since reports the timestamps of objects as old unless polls are allowed. Only those timestamps are whole seconds.
+func (c *agingClock) Since(t time.Time) time.Duration {
+	if t.Nanosecond() == 0 && !c.allowPolls.Load() {
+		return never
+	}
+	return time.Since(t)
+}
 
 // A bench is a real API server and the controllers on it.
 type bench struct {
@@ -49,6 +65,7 @@ type bench struct {
 	cached client.Reader
 	diary  *diary
 	pace   *ratelimit.Limiter
+	clock  *agingClock
 }
 
 // startBench starts an API server and, before it knows any kind of the provider, the controllers.
@@ -58,13 +75,15 @@ func startBench(t *testing.T) *bench {
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
 	t.Cleanup(cancel)
 	api := kit.Management(ctx, t, labkube.Options{})
-	d := newDiary()
+	d, clk := newDiary(), &agingClock{}
 	o := product.Options(t, never)
-	o.Logger, o.MaxConcurrentReconciles, o.Wait = d, 2, never
+	o.Logger, o.MaxConcurrentReconciles, o.Wait, o.Clock = d, 2, never, clk
 	mgr := product.Manager(t, api.RESTConfig())
 	t.Cleanup(product.Start(ctx, t, mgr, o, nil))
 	kit.InstallKinds(ctx, t, api)
-	return &bench{t: t, ctx: ctx, Client: product.Client(t, api.RESTConfig()), api: api, cached: mgr.GetClient(), diary: d, pace: o.Pace}
+	return &bench{
+		t: t, ctx: ctx, Client: product.Client(t, api.RESTConfig()), api: api, cached: mgr.GetClient(), diary: d, pace: o.Pace, clock: clk,
+	}
 }
 
 // eventually polls until problem returns nothing.
@@ -119,8 +138,7 @@ func (b *bench) change(o client.Object, change func()) {
 	})
 }
 
-// TestControllersOnARealAPIServer brings a cluster from its PKI to its end. Nothing in it polls: every step is woken up by
-// what happened before it.
+// TestControllersOnARealAPIServer brings a cluster from its PKI to its end. Polls are disabled in the steps that test a watch.
 func TestControllersOnARealAPIServer(t *testing.T) {
 	b := startBench(t)
 	b.create(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}})
@@ -278,6 +296,7 @@ func (b *bench) wakesUp() {
 // tearsDown: the PKI stays while a machine is there, and nothing is left in the end.
 func (b *bench) tearsDown() {
 	b.t.Helper()
+	b.clock.allowPolls.Store(true) // The cached facts may not include the teardown yet.
 	// The external name marks the machine as configured. A teardown does not wait for a machine that was never configured.
 	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "cp-1"}}
 	b.change(m, func() { meta.SetExternalName(m, "00000000-0000-4000-8000-000000000001") })
