@@ -22,14 +22,12 @@ func newInventory(ns string, machines ...v1alpha1.InventoryMachine) *v1alpha1.Ta
 // mayStock lets a user write inventories, which the role of tenants does not.
 func mayStock(t *testing.T, user, ns string) {
 	t.Helper()
-	create(t, &rbacv1.Role{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "stock"},
+	role := &rbacv1.ClusterRole{
+		ObjectMeta: metav1.ObjectMeta{GenerateName: "stock-"},
 		Rules:      []rbacv1.PolicyRule{{APIGroups: []string{v1alpha1.Group}, Resources: []string{"talosinventories"}, Verbs: []string{"*"}}},
-	}, &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "stock"},
-		Subjects:   []rbacv1.Subject{{APIGroup: rbacv1.GroupName, Kind: rbacv1.UserKind, Name: user}},
-		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: "stock"},
-	})
+	}
+	create(t, role)
+	bind(t, user, ns, role)
 }
 
 // TestApprovalInInventories: a pool takes what is approved there, so it takes the right to approve machines, and no right to write

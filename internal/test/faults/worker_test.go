@@ -101,7 +101,15 @@ func worker(w *world) {
 		},
 		{
 			fault: simulator.FaultAPIBlackhole, reason: reasons.MachineUnreachable, words: "no response", then: untouched,
-			begin: on("w-1", simulator.FaultAPIBlackhole), end: off("w-1", simulator.FaultAPIBlackhole),
+			begin: func(w *world) {
+				w.fault("w-1", true, simulator.FaultAPIBlackhole)
+				// A survey could otherwise read the machine before this fault begins, and the volumes after the previous fault ends.
+				w.await("the removal reports the unreachable machine", func() bool {
+					m, err := w.machine(w.t.Context(), "w-1")
+					return err == nil && m != nil && m.GetCondition(v1alpha1.TypeRemoval).Reason == reasons.MachineUnreachable
+				})
+			},
+			end: off("w-1", simulator.FaultAPIBlackhole),
 		},
 		{
 			fault: simulator.FaultAPIDown, reason: reasons.MachineUnreachable, words: "connection refused", then: untouched,

@@ -154,7 +154,7 @@ func (w *world) awaitConfigured(name string) {
 // resetByHand is talosctl reset --graceful=false --reboot, and waits until the machine is blank.
 func (w *world) resetByHand(address string) {
 	w.t.Helper()
-	c := w.talosClient(address)
+	c := w.talosClient(ns, cluster, address)
 	defer func() { w.clean(c.Close()) }()
 	w.must(c.Reset(w.ctx, false, true))
 	w.await(address+" is blank", func() error {

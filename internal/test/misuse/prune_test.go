@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -30,7 +31,7 @@ func (w *world) deletedBeforeTheFirstObserve(s *transcript) {
 	}
 	s.says("kubectl delete, while no provider runs", out)
 
-	w.removeWebhooks()
+	w.removeWebhooks(worker)
 	if out, err := w.kubectl("", "delete", "talosmachine", worker, "-n", ns); err != nil {
 		w.t.Errorf("an object that nothing holds was not deleted: %s", out)
 	}
@@ -59,9 +60,13 @@ func (w *world) letGo(names ...string) {
 	}
 }
 
-func (w *world) removeWebhooks() {
+// removeWebhooks deletes the webhooks, and waits until the API server would admit the deletion of a protected machine.
+func (w *world) removeWebhooks(protected string) {
 	w.t.Helper()
 	w.must(w.DeleteAllOf(w.ctx, &admissionv1.ValidatingWebhookConfiguration{}))
+	w.await("the API server no longer calls the webhooks", func() error {
+		return w.Delete(w.ctx, &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: protected}}, client.DryRunAll)
+	})
 }
 
 // prune applies what a bad merge has left of the manifests: everything but the control planes.
@@ -101,7 +106,7 @@ func (w *world) unharmed(o observer, voters []string) {
 // at admission is said again in the machines' own conditions, and holds.
 func (w *world) prunePastTheWebhooks(s *transcript) {
 	o, voters := w.watch(), w.members("m1")
-	w.removeWebhooks()
+	w.removeWebhooks(controlPlanes[0])
 	if out, err := w.prune(); err != nil {
 		w.t.Fatalf("the prune was refused without webhooks: %s", out)
 	}

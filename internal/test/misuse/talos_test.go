@@ -10,11 +10,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// talosClient connects to a machine with the credentials of the first cluster. The caller closes the client.
-func (w *world) talosClient(address string) *client.Client {
+// talosClient connects to a machine with the credentials of a cluster. The caller closes the client.
+func (w *world) talosClient(namespace, of, address string) *client.Client {
 	w.t.Helper()
 	connection := &corev1.Secret{}
-	w.find(connection, ns, cluster+"-connection")
+	w.find(connection, namespace, of+"-connection")
 	talosconfig, err := clientconfig.FromBytes(connection.Data["talosconfig"])
 	w.must(err)
 	c, err := client.New(w.ctx, client.WithConfig(talosconfig), client.WithEndpoints(address))
@@ -24,10 +24,10 @@ func (w *world) talosClient(address string) *client.Client {
 
 // awaitStaticPods waits until Talos reports that the static pods of a control plane are running. Talos checks only the pods whose status it
 // has read. A new control plane can therefore be ready, and then not ready again while those pods are pending.
-func (w *world) awaitStaticPods(address string) {
+func (w *world) awaitStaticPods(namespace, of, address string) {
 	w.t.Helper()
 	const staticPods = 3 // The API server, the controller manager and the scheduler.
-	c := w.talosClient(address)
+	c := w.talosClient(namespace, of, address)
 	defer func() { w.clean(c.Close()) }()
 	w.await("the static pods at "+address+" are running", func() error {
 		statuses, err := safe.StateListAll[*k8s.StaticPodStatus](w.ctx, c.COSI)

@@ -221,6 +221,7 @@ func (w *world) namespaceDeleted(s *transcript) {
 	)
 	c, m := &v1alpha1.TalosCluster{}, &v1alpha1.TalosMachine{}
 	w.awaitReason(c, doomed, lone, xpv2.TypeReady, xpv2.ReasonAvailable)
+	w.awaitStaticPods(doomed, lone, w.fleet.Machine("m1").Address().String())
 	w.awaitReason(m, doomed, "only", xpv2.TypeReady, xpv2.ReasonAvailable)
 	w.learnSecrets(doomed, lone)
 	o, voters := w.watch(), w.members("m1")
@@ -239,7 +240,7 @@ func (w *world) namespaceDeleted(s *transcript) {
 	w.awaitMessage(c, doomed, lone, xpv2.TypeReady, connect.PKISecretName(lone))
 	s.condition("TalosCluster lone, whose namespace is being deleted", c, xpv2.TypeReady)
 	s.condition("TalosCluster lone, whose namespace is being deleted", c, xpv2.TypeSynced)
-	w.find(m, doomed, "only")
+	w.awaitReason(m, doomed, "only", xpv2.TypeReady, xpv2.ReasonAvailable)
 	s.condition("TalosMachine only", m, xpv2.TypeReady)
 	s.condition("TalosMachine only", m, xpv2.TypeSynced)
 	if c.GetDeletionTimestamp() != nil || m.GetDeletionTimestamp() != nil {

@@ -33,14 +33,8 @@ func (w *world) unreachableMachine(s *transcript) {
 		}
 		return nil
 	})
-	var described string
-	w.await("the description of cp-4 shows that it is available", func() error { // A reconcile may still write that its pods are pending.
-		if described = w.describe(fourth); !strings.Contains(described, " "+string(xpv2.ReasonAvailable)+"\n") {
-			return errors.New(described)
-		}
-		return nil
-	})
-	s.says("Ready", described)
+	// A reconcile may still write that its pods are pending, or that the member lists differ.
+	s.says("Ready", w.awaitDescription(fourth, xpv2.ReasonAvailable, reasons.NotAllowed))
 	w.fleet.Machine("m5").PowerOff()
 	o := w.watch()
 	w.awaitMessage(m, ns, fourth, v1alpha1.TypeReachable, "connection refused")
@@ -50,7 +44,7 @@ func (w *world) unreachableMachine(s *transcript) {
 		}
 		return nil
 	})
-	s.says("Its machine is dead", w.describe(fourth))
+	s.says("Its machine is dead", w.awaitDescription(fourth, reasons.NotAllowed))
 
 	w.removeDead(m)
 	w.awaitReason(m, ns, fourth, v1alpha1.TypeRemoval, reasons.MachineUnreachable)
@@ -116,7 +110,7 @@ func (w *world) fourthControlPlane() *v1alpha1.TalosMachine {
 	w.apply(machineManifest(ns, cluster, fourth, "controlplane", 5))
 	m := &v1alpha1.TalosMachine{}
 	w.awaitReason(m, ns, fourth, xpv2.TypeReady, xpv2.ReasonAvailable)
-	w.awaitStaticPods(fourthAddress)
+	w.awaitStaticPods(ns, cluster, fourthAddress)
 	w.await(fourth+" votes", func() error {
 		if !w.find(m, ns, fourth) || m.GetCondition(xpv2.TypeReady).Reason != xpv2.ReasonAvailable {
 			return errors.New(conditionsOf(m))
@@ -190,6 +184,22 @@ func (w *world) describe(name string) string {
 		out = o.re.ReplaceAllString(out, o.by)
 	}
 	return sortConditions(out)
+}
+
+// awaitDescription returns the first description of a machine that shows all of the reasons.
+func (w *world) awaitDescription(name string, want ...xpv2.ConditionReason) string {
+	w.t.Helper()
+	var described string
+	w.await(fmt.Sprintf("the description of %s shows %s", name, want), func() error {
+		described = w.describe(name)
+		for _, reason := range want {
+			if !strings.Contains(described, " "+string(reason)+"\n") {
+				return errors.New(described)
+			}
+		}
+		return nil
+	})
+	return described
 }
 
 // describedCondition matches one condition in the output of kubectl describe. Type is its last field.
