@@ -82,6 +82,9 @@ func healthOf(f facts.Cluster) etcdHealth {
 // isOnlyJoining reports whether a normal install explains every problem of a degraded etcd cluster.
 func isOnlyJoining(f facts.Cluster, h etcd.Health) bool {
 	alarms, known := f.Etcd.Alarms.Get()
+	if install.IsClusterStarting(f) {
+		return len(alarms) == 0 // All members are new, and any query can time out while they start.
+	}
 	return known && len(alarms) == 0 && !slices.ContainsFunc(h.Members, func(m etcd.Condition) bool {
 		return len(memberProblems(m)) > 0 && !isJoining(f, m)
 	})

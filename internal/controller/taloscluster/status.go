@@ -117,6 +117,8 @@ func readyCondition(f facts.Cluster, h etcdHealth) xpv2.Condition {
 		return no(h.reason, h.message)
 	case h.voters == unknownCount:
 		return no(reasons.EtcdUnknown, h.message)
+	case !etcd.HasQuorum(h.healthy, h.voters) && install.IsClusterStarting(f):
+		return no(reasons.Bootstrapping, "etcd is starting")
 	case !etcd.HasQuorum(h.healthy, h.voters):
 		return no(
 			reasons.AwaitingMembers,

@@ -71,6 +71,55 @@ func leaderless(f *facts.Cluster) {
 	}
 }
 
+// starting makes every control plane a new member that has waited for etcd for the given time, in a cluster without a Kubernetes API.
+func starting(elapsed time.Duration) func(*facts.Cluster) {
+	return func(f *facts.Cluster) {
+		for i := range f.Machines {
+			m := &f.Machines[i]
+			live, _ := m.Live.Get()
+			live.Stage, live.EtcdService = "booting", facts.Of("Running")
+			m.Live, m.Node, m.Joined = facts.Of(live), facts.Unknown[facts.Node]("connection refused"), "joined"
+			m.Install = facts.Install{Phase: facts.WaitingForEtcd, Since: testNow.Add(-elapsed)}
+		}
+	}
+}
+
+// lastMemberIsSlow makes the etcd queries of the last control plane time out before it has ever reported its member ID.
+func lastMemberIsSlow(f *facts.Cluster) {
+	last := len(f.Machines) - 1
+	live, _ := f.Machines[last].Live.Get()
+	live.Member = facts.Unknown[facts.MemberID]("no response")
+	f.Machines[last].Live, f.Etcd.Views = facts.Of(live), f.Etcd.Views[:last]
+}
+
+func TestConditionsOfStartingCluster(t *testing.T) {
+	onTime, overdue := starting(time.Minute), starting(time.Hour)
+	slowAlarms := func(f *facts.Cluster) { f.Etcd.Alarms = facts.Unknown[[]facts.Alarm]("no response") }
+	alarm := func(f *facts.Cluster) { f.Etcd.Alarms = facts.Of([]facts.Alarm{{Member: 0xa1, Name: "NOSPACE"}}) }
+	for name, tc := range map[string]struct {
+		facts       facts.Cluster
+		ready, etcd xpv2.ConditionReason
+	}{
+		"SlowFirstMember":  {controlPlanes(1, onTime, lastMemberIsSlow), reasons.Bootstrapping, reasons.Bootstrapping},
+		"SlowSecondMember": {controlPlanes(2, onTime, lastMemberIsSlow), reasons.Bootstrapping, reasons.MemberJoining},
+		"SlowThirdMember":  {controlPlanes(3, onTime, lastMemberIsSlow), reasons.Bootstrapping, reasons.MemberJoining},
+		"SlowAlarms":       {controlPlanes(1, onTime, slowAlarms), reasons.Bootstrapping, reasons.MemberJoining},
+		"Alarm":            {controlPlanes(3, onTime, alarm), reasons.EtcdAlarm, reasons.EtcdDegraded},
+		"Overdue":          {controlPlanes(2, overdue, lastMemberIsSlow), reasons.AwaitingMembers, reasons.EtcdDegraded},
+		"Unreachable":      {controlPlanes(3, onTime, silent(2)), reasons.APIUnavailable, reasons.EtcdDegraded},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := healthOf(tc.facts)
+			if got := readyCondition(tc.facts, h); got.Status != corev1.ConditionFalse || got.Reason != tc.ready {
+				t.Errorf("Ready is %s with the reason %s, want False with %s", got.Status, got.Reason, tc.ready)
+			}
+			if got := etcdHealthyCondition(h); got.Status != corev1.ConditionFalse || got.Reason != tc.etcd {
+				t.Errorf("EtcdHealthy is %s with the reason %s, want False with %s", got.Status, got.Reason, tc.etcd)
+			}
+		})
+	}
+}
+
 func TestConditions(t *testing.T) {
 	type want struct {
 		Ready, EtcdHealthy, Transitioning xpv2.ConditionReason

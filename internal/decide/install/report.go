@@ -85,7 +85,9 @@ func IsClusterStarting(f facts.Cluster) bool {
 		m := f.Machines[i]
 		r := Check(f, m)
 		live, _ := m.Live.Get()
-		if r.Stalled || facts.Is(live.EtcdService, "Failed") || (m.Joined != "" && (r.Phase == "" || etcd.Running(m) == 0)) {
+		// A member that was just promoted still fails its health check, so a status query waits only briefly for its ID.
+		runsEtcd := etcd.Running(m) != 0 || facts.Is(live.EtcdService, "Running")
+		if r.Stalled || facts.Is(live.EtcdService, "Failed") || (m.Joined != "" && (r.Phase == "" || !runsEtcd)) {
 			return false
 		}
 		starting = starting || (r.IsNormal() && live.Mode != facts.Maintenance)
