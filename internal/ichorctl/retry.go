@@ -33,8 +33,8 @@ func (c *Call) requestRetry(ctx context.Context, name string) error {
 		return err
 	}
 	if err := c.patchWithRetry(ctx, o, func() error {
-		if status := view.Summarize(o); !canRetry(o) {
-			return fmt.Errorf("%s has not failed, so there is nothing to retry. %s", displayName(o), status.Message)
+		if err := checkRetry(o); err != nil {
+			return err
 		}
 		annotations := o.GetAnnotations()
 		if annotations == nil {
@@ -48,6 +48,25 @@ func (c *Call) requestRetry(ctx context.Context, name string) error {
 	}
 	fmt.Fprintf(c.Out, "Requested a retry of %s. To check progress, run: %s explain %[1]s\n", displayName(o), c.Name)
 	return nil
+}
+
+// checkRetry returns an error if the retry annotation of an object would have no effect.
+func checkRetry(o client.Object) error {
+	if m, ok := o.(*v1alpha1.TalosMachine); ok && !hasUnretriedFailure(m) {
+		if applied := m.GetCondition(v1alpha1.TypeConfigApplied); applied.Reason == reasons.RolloutStopped {
+			return fmt.Errorf("a retry of %s would have no effect. %s", displayName(o), applied.Message)
+		}
+	}
+	if !canRetry(o) {
+		return fmt.Errorf("%s has not failed, so there is nothing to retry. %s", displayName(o), view.Summarize(o).Message)
+	}
+	return nil
+}
+
+// hasUnretriedFailure reports whether the last change of a machine has failed, which can block other machines until it is retried.
+func hasUnretriedFailure(m *v1alpha1.TalosMachine) bool {
+	record, err := m.ChangeRecord()
+	return err == nil && record.Outcome == v1alpha1.ChangeReverted && !v1alpha1.IsRetried(m.GetAnnotations(), record.Retry)
 }
 
 // canRetry reports whether an object may be waiting for a manual retry. It is true for a machine unless the ConfigApplied condition rules
