@@ -30,7 +30,7 @@ const (
 	// EtcdDegraded means that etcd has quorum, but at least one member is a learner, is unhealthy or has an alarm.
 	EtcdDegraded = "Degraded"
 	// MemberJoining means that a new control plane node is joining etcd, and that all other members are healthy. It becomes Degraded if the
-	// install of that machine stalls.
+	// install of that machine stalls. While a new cluster starts, all members count as joining.
 	MemberJoining = "MemberJoining"
 	// QuorumLost means that too few voters are healthy and reachable to form a quorum. It is also a reason of Ready.
 	QuorumLost = "QuorumLost"
@@ -120,8 +120,8 @@ const (
 	// RolloutPaused means that spec.forProvider.rollout.paused of the TalosCluster blocks all disruptions. It is also a reason of Removal.
 	RolloutPaused = "RolloutPaused"
 	// RolloutStopped means that the change was pending after a provider upgrade, or that a machine was removed before it became healthy with
-	// it. The rollout continues when the TalosCluster gets a new retry annotation, or in the second case when the spec changes. It is also a
-	// reason of RolledOut.
+	// it. The rollout continues when the TalosCluster gets a new retry annotation. A new Talos version has the same effect in the first
+	// case, and a spec change in the second case. RolloutStopped is also a reason of RolledOut.
 	RolloutStopped = "RolloutStopped"
 	// OutsideWindow means that the change waits for the next window in spec.forProvider.rollout.windows.
 	OutsideWindow = "OutsideWindow"

@@ -54,7 +54,8 @@ const (
 	helpSync = "Interval at which the cache resyncs all objects, even if they have not changed."
 	helpPoll = "Interval at which clusters, inventories and machines are polled. Idle clusters are only probed at this " +
 		"interval. They and their watched machines are polled 30 times less often."
-	helpWait            = "Interval at which a waiting removal or reboot is checked again."
+	helpWait = "Interval at which a waiting removal, change or reboot is checked again. Try mode lasts 20 intervals, so a short " +
+		"interval can revert a valid change."
 	helpPollStateMetric = "Interval at which the managed resource state metrics are updated."
 	helpReconcileRate   = "Maximum reconciles per second, and maximum concurrent reconciles per controller. By default, the rate " +
 		"scales with the number of objects, and each controller runs up to 500 reconciles."
