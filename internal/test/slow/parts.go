@@ -56,7 +56,7 @@ func Parts() []Part {
 		{Name: "talosctl", Packages: []string{"./internal/test/simulator"}, Tests: []string{"TestTalosctl"}, Paths: environment},
 		{Name: "sign", Packages: []string{"./hack/release"}, Tests: []string{"TestSign"}, Paths: append([]string{"Makefile"}, environment...)},
 		talos("install"), talos("live-change"), talos("network-cut"), talos("reboot"), talos("rotate-ca"), talos("restore"),
-		talos("kubernetes-upgrade"), long(talos("talos-upgrade")), long(talos("failed-installer")), long(talos("restore-survivor")),
+		long(talos("kubernetes-upgrade")), long(talos("talos-upgrade")), long(talos("failed-installer")), long(talos("restore-survivor")),
 		talos("removal"), talos("shared-hardware"), talos("import"), long(withRecipes(talos("encryption"))),
 		talos("contract-changes"), talos("contract-etcd"),
 		long(talos("getting-started")), long(talos("rolling-reboot")), long(talos("firewall")),

@@ -81,7 +81,8 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	programs := o.Artifacts.Kubernetes[talosimage.NextKubernetes]
-	s.lab, err = lab.StartWithoutFleet(ctx, lab.Options{Root: o.Root, Bin: o.Bin, Logs: o.Logs, Poll: providerPoll, Out: o.Out},
+	s.lab, err = lab.StartWithoutFleet(ctx,
+		lab.Options{Root: o.Root, Bin: o.Bin, Logs: o.Logs, Poll: providerPoll, ProviderEnv: scenario.providerEnv, Out: o.Out},
 		labkube.Binaries{
 			Etcd:              o.Artifacts.Etcd,
 			APIServer:         filepath.Join(programs, "kube-apiserver"),

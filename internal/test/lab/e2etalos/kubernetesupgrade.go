@@ -15,15 +15,19 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
 )
 
+// doubleWait doubles the wait interval, as the manual advises for slow machines. Under emulation, the start of a new API server can outlast
+// the default try mode.
+const doubleWait = "PROVIDER_ICHOR_WAIT=30s"
+
 // kubernetesUpgrade verifies that a Kubernetes patch upgrade is permanent.
-var kubernetesUpgrade = scenario{name: "kubernetes-upgrade", checks: func(s *suite) []probe.Check {
+var kubernetesUpgrade = scenario{name: "kubernetes-upgrade", providerEnv: []string{doubleWait}, checks: func(s *suite) []probe.Check {
 	const version = talosimage.NextKubernetes
 	return []probe.Check{
 		{
 			Name: "the API server and both kubelets run Kubernetes " + version + " after the upgrade",
 			Run: steps(
 				s.edit(func(p *v1alpha1.TalosClusterParameters) { p.Versions.Kubernetes = version }),
-				s.eventually(rolloutLimit, s.settled),
+				s.eventually(2*rolloutLimit, s.settled),
 				s.eventually(queryTimeout, s.runsKubernetes(version)),
 			),
 		},

@@ -20,6 +20,8 @@ type scenario struct {
 	bios bool
 	// usesHostEtcd keeps the Kubernetes data on the host. Three emulated etcd members on two cores are too slow to start an API server.
 	usesHostEtcd bool
+	// providerEnv is added to the environment of the provider, as KEY=value.
+	providerEnv []string
 	// checks returns the checks without running them. They may share state through the closure.
 	checks func(*suite) []probe.Check
 }
@@ -66,7 +68,8 @@ func (sc scenario) withInstallation() scenario {
 	if sc.guests != nil {
 		return sc
 	}
-	return scenario{name: sc.name, guests: slices.Repeat([]guest.Spec{{BIOS: sc.bios}}, 2), checks: func(s *suite) []probe.Check {
-		return append(s.installationChecks(), sc.checks(s)...)
-	}}
+	installed := sc
+	installed.guests = slices.Repeat([]guest.Spec{{BIOS: sc.bios}}, 2)
+	installed.checks = func(s *suite) []probe.Check { return append(s.installationChecks(), sc.checks(s)...) }
+	return installed
 }
