@@ -30,11 +30,12 @@ var delegatedPrograms = []string{apiServer, controllerManager}
 
 // hostFlags override Talos's flags. They allow for a slow etcd and reduce its load.
 // The endpoint reconciler must stay enabled, because workers find trustd through the EndpointSlice of the API servers.
+// APIServerIdentity must stay enabled, because a restore reads the age of a database from the Leases of the API servers.
 var hostFlags = map[string][]string{
 	apiServer: {
 		"--audit-log-path=", "--etcd-healthcheck-timeout=15s", "--etcd-readycheck-timeout=15s",
 		"--etcd-count-metric-poll-period=0", "--etcd-db-metric-poll-interval=0",
-		"--feature-gates=SizeBasedListCostEstimate=false,APIServerIdentity=false",
+		"--feature-gates=SizeBasedListCostEstimate=false",
 	},
 	// With these flags, a controller manager waits for its API server instead of exiting. Each restart costs seconds of CPU time.
 	controllerManager: {
