@@ -152,8 +152,10 @@ func etcdProblems(f facts.Cluster, h etcd.Health) []string {
 	var problems []string
 	for _, m := range h.Members {
 		switch {
-		case m.AddedFor != "" && isJoining(f, m):
+		case m.AddedFor != "" && m.Learner && isJoining(f, m):
 			problems = append(problems, m.AddedFor+" is joining as a learner")
+		case m.AddedFor != "" && len(m.Alarms) == 0 && isJoining(f, m):
+			problems = append(problems, m.AddedFor+" is joining as a voter")
 		case m.Unstarted:
 			problems = append(problems, describeUnstartedLearner(f, m))
 		default:

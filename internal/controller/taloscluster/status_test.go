@@ -92,6 +92,17 @@ func lastMemberIsSlow(f *facts.Cluster) {
 	f.Machines[last].Live, f.Etcd.Views = facts.Of(live), f.Etcd.Views[:last]
 }
 
+// unclaimedVoter makes the third member a voter, and sets the etcd service state of the joining machine at its address.
+func unclaimedVoter(service string) func(*facts.Cluster) {
+	return func(f *facts.Cluster) {
+		f.Machines[2].Live = facts.Of(facts.Live{Mode: facts.Configured, Stage: "booting", EtcdService: facts.Of(service)})
+		for i := range f.Etcd.Views {
+			members, _ := f.Etcd.Views[i].Members.Get()
+			members[2].Name, members[2].Learner = "cp-3", false
+		}
+	}
+}
+
 func TestConditionsOfStartingCluster(t *testing.T) {
 	onTime, overdue := starting(time.Minute), starting(time.Hour)
 	slowAlarms := func(f *facts.Cluster) { f.Etcd.Alarms = facts.Unknown[[]facts.Alarm]("no response") }
@@ -224,6 +235,23 @@ func TestConditions(t *testing.T) {
 			want: want{
 				Ready: xpv2.ReasonAvailable, EtcdHealthy: reasons.MemberJoining, Transitioning: reasons.StableControlPlaneCount,
 				Message: "2 of 2 voters are healthy; cp-3 is joining as a learner", Voters: 2, Healthy: 2, Leader: "cp-1",
+			},
+		},
+		"JoiningPromoted": {
+			reason: "A learner can be promoted before its machine reports the member ID.",
+			facts:  controlPlanes(3, joining(time.Minute), unclaimedVoter("Running")),
+			want: want{
+				Ready: xpv2.ReasonAvailable, EtcdHealthy: reasons.MemberJoining, Transitioning: reasons.StableControlPlaneCount,
+				Message: "2 of 3 voters are healthy; cp-3 is joining as a voter", Voters: 3, Healthy: 2, Leader: "cp-1",
+			},
+		},
+		"FormerVoterAtSameAddress": {
+			reason: "A machine that has not started etcd cannot be the voter at its address.",
+			facts:  controlPlanes(3, joining(time.Minute), unclaimedVoter("Preparing")),
+			want: want{
+				Ready: xpv2.ReasonAvailable, EtcdHealthy: reasons.EtcdDegraded, Transitioning: reasons.StableControlPlaneCount,
+				Message: "2 of 3 voters are healthy; member a3, which belongs to no TalosMachine, does not respond",
+				Voters:  3, Healthy: 2, Leader: "cp-1",
 			},
 		},
 		"JoiningStalled": {
@@ -442,6 +470,7 @@ func TestClusterMetricsReportUnreachableEtcd(t *testing.T) {
 func joining(age time.Duration) func(*facts.Cluster) {
 	return func(f *facts.Cluster) {
 		silent(2)(f)
+		f.Machines[0].Joined, f.Machines[1].Joined = "joined", "joined"
 		f.Machines[2].LastMember, f.Machines[2].Install = 0, facts.Install{Phase: facts.Rebooting, Since: f.TakenAt.Add(-age)}
 		for i := range f.Etcd.Views {
 			members, _ := f.Etcd.Views[i].Members.Get()

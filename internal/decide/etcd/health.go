@@ -46,7 +46,7 @@ type Condition struct {
 	facts.Member
 	// Machine is the name of the machine that runs the member, matched by member ID, or empty.
 	Machine string
-	// Unstarted is true for a learner that was added but never started. AddedFor is the machine that has the peer address of a learner
+	// Unstarted is true for a learner that was added but never started. AddedFor is the machine that has the peer address of a new member
 	// that is unstarted, or that no machine reports as its own yet.
 	Unstarted bool
 	AddedFor  string
@@ -58,6 +58,16 @@ type Condition struct {
 
 func (c Condition) isHealthyVoter() bool {
 	return !c.Learner && facts.Is(c.Healthy, true) && len(c.Alarms) == 0
+}
+
+// isAddedFor reports whether the member is new and has the peer address of m. A voter at that address may be left from an earlier
+// machine, so it counts only while m runs etcd and has not reported a member ID.
+func (c Condition) isAddedFor(m *facts.Machine) bool {
+	if (c.Machine != "" && !c.Unstarted) || !hasAddressOf(*m, c.Member) {
+		return false
+	}
+	live, _ := m.Live.Get()
+	return c.Learner || (facts.Is(live.EtcdService, "Running") && !live.Member.IsKnown())
 }
 
 // HealthOf summarizes the state that the etcd voters report.
@@ -135,9 +145,7 @@ func conditionOf(f facts.Cluster, e facts.Member) Condition {
 	if m, ok := Owner(f, e.ID); ok {
 		c.Machine = m.Name
 	}
-	for _, m := range filterMachines(f, func(m *facts.Machine) bool {
-		return (c.Unstarted || (e.Learner && c.Machine == "")) && hasAddressOf(*m, e)
-	}) {
+	for _, m := range filterMachines(f, c.isAddedFor) {
 		c.AddedFor = m.Name
 	}
 	for _, v := range f.Etcd.Views {
