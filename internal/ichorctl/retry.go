@@ -13,6 +13,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
+	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 func (c *Call) newRetryCommand() *cobra.Command {
@@ -52,7 +53,7 @@ func (c *Call) requestRetry(ctx context.Context, name string) error {
 
 // checkRetry returns an error if the retry annotation of an object would have no effect.
 func checkRetry(o client.Object) error {
-	if m, ok := o.(*v1alpha1.TalosMachine); ok && !hasUnretriedFailure(m) {
+	if m, ok := o.(*v1alpha1.TalosMachine); ok && !survey.HasUnretriedFailure(m) {
 		if applied := m.GetCondition(v1alpha1.TypeConfigApplied); applied.Reason == reasons.RolloutStopped {
 			return fmt.Errorf("a retry of %s would have no effect. %s", displayName(o), applied.Message)
 		}
@@ -61,12 +62,6 @@ func checkRetry(o client.Object) error {
 		return fmt.Errorf("%s has not failed, so there is nothing to retry. %s", displayName(o), view.Summarize(o).Message)
 	}
 	return nil
-}
-
-// hasUnretriedFailure reports whether the last change of a machine has failed, which can block other machines until it is retried.
-func hasUnretriedFailure(m *v1alpha1.TalosMachine) bool {
-	record, err := m.ChangeRecord()
-	return err == nil && record.Outcome == v1alpha1.ChangeReverted && !v1alpha1.IsRetried(m.GetAnnotations(), record.Retry)
 }
 
 // canRetry reports whether an object may be waiting for a manual retry. It is true for a machine unless the ConfigApplied condition rules

@@ -5,6 +5,12 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
+// HasUnretriedFailure reports whether the last change of a machine has failed, which can block other machines until it is retried.
+func HasUnretriedFailure(m *v1alpha1.TalosMachine) bool {
+	r, err := m.ChangeRecord()
+	return err == nil && r.Outcome == v1alpha1.ChangeReverted && !v1alpha1.IsRetried(m.GetAnnotations(), r.Retry)
+}
+
 // UnrecordedFailure returns the change that a machine received but never passed health checks after. It returns nil if there is no such
 // change, or if the TalosCluster already records that failure or a later one.
 func UnrecordedFailure(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (*v1alpha1.FailedChange, error) {
@@ -13,7 +19,7 @@ func UnrecordedFailure(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (*v1a
 		return nil, err
 	}
 	isUnverified := r.Change != "" && r.Outcome == "" && !r.Begun
-	isReverted := r.Outcome == v1alpha1.ChangeReverted && !v1alpha1.IsRetried(m.GetAnnotations(), r.Retry)
+	isReverted := HasUnretriedFailure(m)
 	if !isUnverified && !isReverted {
 		return nil, nil
 	}

@@ -91,7 +91,7 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	case v1alpha1.ChangeKept:
 		f.Kept, f.KeptUnready = record.Change, facts.Readiness(cmp.Or(record.NodeBefore, string(facts.NodeReady))) != facts.NodeReady
 	case v1alpha1.ChangeReverted:
-		if !v1alpha1.IsRetried(m.GetAnnotations(), record.Retry) {
+		if HasUnretriedFailure(m) {
 			f.Failed = record.Change
 		}
 	case v1alpha1.ChangePostponed:
