@@ -131,27 +131,6 @@ func (p publishedCredentials) needsRenewal(now time.Time) (string, bool) {
 // issuedAt returns when the credentials were issued, to the second.
 func (p publishedCredentials) issuedAt() time.Time { return p.notAfter.Add(-credentialsTTL) }
 
-// renewalRequestTime returns the time of a pending renewal request, or nil. Credentials issued before that time must be replaced.
-func renewalRequestTime(c *v1alpha1.TalosCluster) (*time.Time, error) {
-	text, ok := c.GetAnnotations()[v1alpha1.AnnotationRenewCredentials]
-	if !ok {
-		return nil, nil
-	}
-	at, err := time.Parse(time.RFC3339, text)
-	if err != nil {
-		return &at, fmt.Errorf("cannot parse annotation %q: %w", v1alpha1.AnnotationRenewCredentials, err)
-	}
-	return &at, nil
-}
-
-// clearRenewalRequest removes the renewal annotation after new credentials have been published.
-func (e *external) clearRenewalRequest(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-	if err := e.annotate(ctx, c, v1alpha1.AnnotationRenewCredentials, ""); err != nil {
-		return managed.ExternalUpdate{}, fmt.Errorf("cannot record that the credentials were renewed: %w", err)
-	}
-	return managed.ExternalUpdate{}, nil
-}
-
 // inspectKubeconfig returns the client certificate in a kubeconfig, and a description of any problem with the kubeconfig.
 func inspectKubeconfig(data []byte, w desiredCredentials) (*x509.Certificate, string) {
 	if len(data) == 0 {

@@ -231,7 +231,7 @@ func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster
 		metrics.CredentialsExpiry(c.GetNamespace(), c.GetName(), pub.notAfter)
 	}
 	why, due := pub.needsRenewal(e.clock.Now())
-	requested, err := renewalRequestTime(c)
+	requested, err := e.dueRenewalRequest(c)
 	if err != nil {
 		return nil, err
 	}

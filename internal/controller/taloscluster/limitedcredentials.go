@@ -88,7 +88,7 @@ func (e *external) nextWrite(c *v1alpha1.TalosCluster, p *pki, s *corev1.Secret,
 	}
 	published := inspectCredentials(s, w)
 	why, due := published.needsRenewal(e.clock.Now())
-	if requested, err := renewalRequestTime(c); !due && err == nil && requested != nil && published.issuedAt().Before(*requested) {
+	if requested, err := e.dueRenewalRequest(c); !due && err == nil && requested != nil && published.issuedAt().Before(*requested) {
 		why, due = "a renewal was requested", true
 	}
 	if !due {

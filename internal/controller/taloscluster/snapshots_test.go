@@ -92,21 +92,3 @@ func TestRestoreFrom(t *testing.T) {
 		t.Error("the restore of an earlier cluster of this name would stand in its way")
 	}
 }
-
-// TestCredentialsAreRenewedOnRequest: credentials are issued anew when somebody asks for that, once.
-func TestCredentialsAreRenewedOnRequest(t *testing.T) {
-	p := publishedCredentials{notAfter: testNow.Add(credentialsTTL)}
-	for text, want := range map[string]bool{"": false, testNow.Format(time.RFC3339): false, testNow.Add(time.Hour).Format(time.RFC3339): true} {
-		c := newCluster()
-		if text != "" {
-			annotated(v1alpha1.AnnotationRenewCredentials, text)(c)
-		}
-		asked, err := renewalRequestTime(c)
-		if err != nil || (asked != nil && p.issuedAt().Before(*asked)) != want {
-			t.Errorf("asked for at %q: %v, %v", text, asked, err)
-		}
-	}
-	if _, err := renewalRequestTime(newCluster(annotated(v1alpha1.AnnotationRenewCredentials, "now"))); err == nil {
-		t.Error("what cannot be read is taken for nothing")
-	}
-}

@@ -28,7 +28,7 @@ import (
 
 type reconciler struct {
 	kube client.Client
-	// reader is uncached, because each reconcile must observe the progress that the previous one recorded.
+	// reader is uncached, because each reconcile must observe what the previous one recorded on the operation and its cluster.
 	reader client.Reader
 	survey survey.Reader
 	cache  survey.CacheReader
@@ -96,7 +96,7 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 // runNextStep runs the next step for the kind of the operation.
 func (p *reconcileState) runNextStep(ctx context.Context) (reconcile.Result, error) {
 	key, cluster := clusterOf(p.op), &v1alpha1.TalosCluster{}
-	if err := p.kube.Get(ctx, key, cluster); client.IgnoreNotFound(err) != nil {
+	if err := p.reader.Get(ctx, key, cluster); client.IgnoreNotFound(err) != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot get TalosCluster %q: %w", key.Name, err)
 	}
 	f, err := p.cache.WithTarget(ctx, key, "")

@@ -39,6 +39,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/lab"
+	"github.com/maesh/provider-ichor/internal/test/lagging"
 )
 
 const namespace, clusterName, weekly = "metal", "prod", "weekly"
@@ -655,10 +656,18 @@ func TestRenewCredentials(t *testing.T) {
 	publish(func(c *v1alpha1.TalosCluster) {
 		c.SetWriteConnectionSecretToReference(&xpv2.LocalSecretReference{Name: "prod-connection"})
 	})
-	w.until("it has asked", func(*v1alpha1.TalosOperation) bool {
-		return w.cluster().GetAnnotations()[v1alpha1.AnnotationRenewCredentials] != ""
-	})
+	history := lagging.NewHistory()
+	w.must(history.Write(t.Context(), w.mgmt, w.cluster(), func() error {
+		_, err := w.Reconcile(t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(w.operation())})
+		return err
+	}))
+	requested, err := time.Parse(time.RFC3339, w.cluster().GetAnnotations()[v1alpha1.AnnotationRenewCredentials])
+	if err != nil || !requested.After(w.clock.Now()) {
+		t.Errorf("the request for %s (%v) does not cover credentials that were issued at %s", requested, err, w.clock.Now())
+	}
+	w.kube = lagging.New(w.mgmt, history, 0, &v1alpha1.TalosCluster{}) // The cache does not have the request yet.
 	w.pass()
+	w.kube = w.mgmt
 	if op := w.operation(); op.Status.FinishedAt != nil {
 		t.Errorf("it is over before anything was issued: %+v", op.Status)
 	}

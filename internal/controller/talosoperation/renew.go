@@ -31,7 +31,8 @@ func (p *reconcileState) renew(ctx context.Context, cluster *v1alpha1.TalosClust
 		p.markPlanned(nil)
 		p.markRunning("Issuing new credentials")
 	default:
-		request := map[string]string{v1alpha1.AnnotationRenewCredentials: p.clock.Now().UTC().Format(time.RFC3339)}
+		// Certificates record whole seconds. The request names the next second, so that it covers credentials from the current one.
+		request := map[string]string{v1alpha1.AnnotationRenewCredentials: p.clock.Now().Add(time.Second).UTC().Format(time.RFC3339)}
 		if err := optimistic.Annotate(ctx, p.kube, cluster, request); err != nil {
 			return reconcile.Result{}, fmt.Errorf("cannot request new credentials for TalosCluster %q: %w", cluster.GetName(), err)
 		}
