@@ -55,7 +55,7 @@ func (s *suite) sharedHardwareChecks() []probe.Check {
 	return []probe.Check{
 		{
 			Name: "both machines are installed, and respond with the cluster's PKI at their static addresses only",
-			Run: steps(s.createSharedHardwareCluster, s.eventually(bootLimit,
+			Run: steps(s.createSharedHardwareCluster, s.eventually(rolloutLimit,
 				s.on(controlPlane, bootedFromDisk, lacksDHCPAddress(controlPlane)), s.on(worker, bootedFromDisk, lacksDHCPAddress(worker)))),
 		},
 		{Name: "both Nodes are Ready", Run: steps(s.eventually(bootLimit, s.on(controlPlane, hasVoters(1))), s.healthy())},
