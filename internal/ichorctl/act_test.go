@@ -180,6 +180,16 @@ func TestWait(t *testing.T) {
 			is.Status.SetConditions(condition(v1alpha1.TypeSucceeded, s))
 		}
 	}
+	succeeds := ended(v1alpha1.OperationSucceeded, corev1.ConditionTrue)
+	retried := func(phase v1alpha1.OperationPhase, recorded string, canceled bool) client.Object {
+		o := op.DeepCopy()
+		ended(v1alpha1.OperationFailed, corev1.ConditionFalse)(o)
+		o.Annotations, o.Spec.Cancel = map[string]string{v1alpha1.AnnotationRetry: "1"}, canceled
+		if err := o.SetOperationRecord(v1alpha1.OperationRecord{Phase: phase, Retry: recorded}); err != nil {
+			t.Fatal(err)
+		}
+		return o
+	}
 	became := func(generation int64) func(client.Object) {
 		return func(o client.Object) {
 			is, _ := o.(*v1alpha1.TalosMachine)
@@ -200,8 +210,12 @@ func TestWait(t *testing.T) {
 		"ready as it was": {object: m, until: "ready", happens: became(1), code: exitError, says: "not ready after"},
 		"gone":            {object: m, until: "removed", says: "machine/it removed"},
 		"gone, not ready": {object: m, until: "ready", code: exitError, says: "was deleted before reaching the state ready"},
-		"succeeded":       {object: op, until: "succeeded", happens: ended(v1alpha1.OperationSucceeded, corev1.ConditionTrue), says: "succeeded"},
+		"succeeded":       {object: op, until: "succeeded", happens: succeeds, says: "succeeded"},
 		"failed":          {object: op, until: "succeeded", happens: ended(v1alpha1.OperationFailed, corev1.ConditionFalse), code: exitError, says: "w-1 does not work"},
+		"retry requested": {object: retried(v1alpha1.OperationFailed, "", false), until: "succeeded", happens: succeeds, says: "it succeeded"},
+		"retry started":   {object: retried("", "1", false), until: "succeeded", happens: succeeds, says: "it succeeded"},
+		"retry failed":    {object: retried(v1alpha1.OperationFailed, "1", false), until: "succeeded", code: exitError, says: "without success"},
+		"retry canceled":  {object: retried(v1alpha1.OperationFailed, "", true), until: "succeeded", code: exitError, says: "without success"},
 		"takes too long":  {object: m, until: "ready", happens: func(client.Object) {}, code: exitError, says: "explain machine/it"},
 		"interrupted": {object: m, until: "removed", happens: func(client.Object) {}, leaves: true, code: exitDetached, says: "Nothing " +
 			"was canceled"},

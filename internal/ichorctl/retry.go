@@ -76,3 +76,10 @@ func canRetry(o client.Object) bool {
 	}
 	return true
 }
+
+// predatesRetry reports whether the final status of an operation describes the attempt before a retry. The provider updates the record
+// first and the status later.
+func predatesRetry(o *v1alpha1.TalosOperation) bool {
+	record, err := o.OperationRecord()
+	return err == nil && (survey.IsRetryPending(o, record) || (record.Retry != "" && record.Phase != o.Status.Phase))
+}

@@ -213,6 +213,9 @@ func (f *waiter) checkGoal(o client.Object) (bool, error) {
 		cond = o.GetCondition(goalConditions[machine.name][f.until])
 	case *v1alpha1.TalosOperation:
 		cond, finished = o.Status.GetCondition(goalConditions[operation.name][f.until]), o.Status.FinishedAt != nil
+		if finished && predatesRetry(o) {
+			status, finished = view.Link{Message: "Waiting for the provider to start the retry"}, false
+		}
 	}
 	current := cond.ObservedGeneration == 0 || cond.ObservedGeneration >= o.GetGeneration()
 	switch {

@@ -67,6 +67,12 @@ func Operations(
 	return found, nil
 }
 
+// IsRetryPending reports whether a failed operation has a retry request that the controller will start.
+func IsRetryPending(o *v1alpha1.TalosOperation, record v1alpha1.OperationRecord) bool {
+	return record.Phase == v1alpha1.OperationFailed && v1alpha1.IsRetried(o.GetAnnotations(), record.Retry) &&
+		!o.Spec.Cancel && o.GetDeletionTimestamp() == nil
+}
+
 // unfinished is an operation that has not completed, together with its record.
 type unfinished struct {
 	*v1alpha1.TalosOperation

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 // isEnding reports whether the operation was canceled or has failed, and must end without processing its remaining machines.
@@ -88,13 +89,12 @@ func (p *reconcileState) end(ctx context.Context, phase v1alpha1.OperationPhase)
 // retryIfRequested restarts a failed operation if its retry annotation has a new value, and reports whether it did. The retry covers the
 // machines that failed or were not processed.
 func (p *reconcileState) retryIfRequested(ctx context.Context) (bool, error) {
-	retry := p.op.GetAnnotations()[v1alpha1.AnnotationRetry]
-	if p.record.Phase != v1alpha1.OperationFailed || retry == "" || retry == p.record.Retry || p.isCanceled() {
+	if !survey.IsRetryPending(p.op, p.record) {
 		return false, nil
 	}
 	p.record.Turns = slices.DeleteFunc(p.record.Turns, func(t v1alpha1.OperationTurn) bool { return t.Failed != "" })
 	p.record.Phase, p.record.At, p.record.Why, p.record.EndingSince = "", nil, "", metav1.Time{}
-	p.record.Retry, p.record.RetriedAt = retry, metav1.NewTime(p.clock.Now())
+	p.record.Retry, p.record.RetriedAt = p.op.GetAnnotations()[v1alpha1.AnnotationRetry], metav1.NewTime(p.clock.Now())
 	p.op.Status.FinishedAt = nil
 	return true, p.write(ctx, func() {})
 }
