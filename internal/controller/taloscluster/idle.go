@@ -23,7 +23,8 @@ func (e *external) isIdle(c *v1alpha1.TalosCluster, lock *clusterlock.Info, bega
 			return false
 		}
 	}
-	return e.probeOf != nil && e.todo == nil && lock == nil && !takenAt.Before(began) &&
+	_, awaitsRenewal := c.GetAnnotations()[v1alpha1.AnnotationRenewCredentials]
+	return e.probeOf != nil && e.todo == nil && !awaitsRenewal && lock == nil && !takenAt.Before(began) &&
 		(e.nextSnapshot.IsZero() || e.nextSnapshot.After(began))
 }
 

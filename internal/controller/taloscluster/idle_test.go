@@ -21,6 +21,7 @@ func TestIsIdle(t *testing.T) {
 		todo         task
 		age          time.Duration
 		nextSnapshot time.Time
+		annotations  map[string]string
 		want         bool
 	}{
 		"Healthy":         {want: true},
@@ -31,9 +32,11 @@ func TestIsIdle(t *testing.T) {
 		"RollingOut":      {untrue: v1alpha1.TypeRolledOut},
 		"Locked":          {lock: &clusterlock.Info{}},
 		"HasTask":         {todo: (&external{}).clearRenewalRequest},
+		"RenewalPending":  {annotations: map[string]string{v1alpha1.AnnotationRenewCredentials: "2200-01-01T00:00:00Z"}},
 		"OlderFacts":      {age: time.Second},
 	} {
 		c := newCluster()
+		c.SetAnnotations(tc.annotations)
 		for _, kind := range []xpv2.ConditionType{xpv2.TypeReady, v1alpha1.TypeEtcdHealthy, v1alpha1.TypeRolledOut} {
 			if kind != tc.untrue {
 				c.SetConditions(xpv2.Condition{Type: kind, Status: corev1.ConditionTrue})
