@@ -95,7 +95,6 @@ func (p *reconcileState) retryIfRequested(ctx context.Context) (bool, error) {
 	p.record.Turns = slices.DeleteFunc(p.record.Turns, func(t v1alpha1.OperationTurn) bool { return t.Failed != "" })
 	p.record.Phase, p.record.At, p.record.Why, p.record.EndingSince = "", nil, "", metav1.Time{}
 	p.record.Retry, p.record.RetriedAt = p.op.GetAnnotations()[v1alpha1.AnnotationRetry], metav1.NewTime(p.clock.Now())
-	p.op.Status.FinishedAt = nil
 	return true, p.write(ctx, func() {})
 }
 

@@ -61,6 +61,7 @@ func TestFailedMachineStopsOperation(t *testing.T) {
 	w.change(func(op *v1alpha1.TalosOperation) {
 		op.SetAnnotations(with(op.GetAnnotations(), v1alpha1.AnnotationRetry, "today"))
 	})
+	w.DieAt = len(w.Writes) + 1 // The provider stops after it has recorded the retry, and before it updates the status.
 	op := w.until("it is over", w.is(v1alpha1.OperationSucceeded))
 	w.rests()
 	w.wantBoots("cp-1 0, cp-2 2, cp-3 1, w-1 0")

@@ -83,6 +83,7 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 			return p.deleteAfterTTL(ctx)
 		}
 	}
+	op.Status.FinishedAt = nil // The status may predate a retry.
 	after, err := p.runNextStep(ctx)
 	if p.isPaused() || p.isEnding() { // Leave the lock queue, because an unneeded entry blocks other work.
 		err = errors.Join(err, r.locks.Withdraw(ctx, clusterOf(op), p.holder("")))
