@@ -97,13 +97,16 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 // runNextStep runs the next step for the kind of the operation.
 func (p *reconcileState) runNextStep(ctx context.Context) (reconcile.Result, error) {
 	key, cluster := clusterOf(p.op), &v1alpha1.TalosCluster{}
-	if err := p.reader.Get(ctx, key, cluster); client.IgnoreNotFound(err) != nil {
+	err := p.reader.Get(ctx, key, cluster)
+	isDeleted := kerrors.IsNotFound(err)
+	if err != nil && !isDeleted {
 		return reconcile.Result{}, fmt.Errorf("cannot get TalosCluster %q: %w", key.Name, err)
 	}
 	f, err := p.cache.WithTarget(ctx, key, "")
 	if err != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot survey the cluster: %w", err)
 	}
+	f.Gone = f.Gone || isDeleted // The cached survey may predate the deletion.
 	switch p.op.Spec.Kind {
 	case v1alpha1.OperationSnapshot:
 		p.steps = operation.Operation{Down: step.Snapshot}.Steps(f)

@@ -680,3 +680,33 @@ func TestRenewCredentials(t *testing.T) {
 		}
 	}
 }
+
+// outdatedCache returns the same survey, whatever has changed since.
+type outdatedCache struct {
+	survey.CacheReader
+
+	cluster facts.Cluster
+}
+
+func (c outdatedCache) WithTarget(context.Context, types.NamespacedName, facts.MachineID) (facts.Cluster, error) {
+	return c.cluster, nil
+}
+
+// TestRenewalOfDeletedCluster checks that a request that has disappeared with its cluster does not count as served.
+func TestRenewalOfDeletedCluster(t *testing.T) {
+	w := newWorld(t, 3, v1alpha1.TalosOperationSpec{Kind: v1alpha1.OperationRenewCredentials})
+	c := w.cluster()
+	c.SetWriteConnectionSecretToReference(&xpv2.LocalSecretReference{Name: "prod-connection"})
+	w.must(w.mgmt.Update(t.Context(), c))
+	w.until("the renewal is requested", func(*v1alpha1.TalosOperation) bool {
+		return w.cluster().GetAnnotations()[v1alpha1.AnnotationRenewCredentials] != ""
+	})
+	f, err := w.cache.WithTarget(t.Context(), client.ObjectKeyFromObject(c), "")
+	w.must(err)
+	w.cache = outdatedCache{w.cache, f}
+	w.must(w.mgmt.Delete(t.Context(), c))
+	w.pass()
+	if got := w.operation().Status.Phase; got != v1alpha1.OperationCancelled {
+		t.Errorf("phase = %s, want %s", got, v1alpha1.OperationCancelled)
+	}
+}
