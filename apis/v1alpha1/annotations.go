@@ -41,7 +41,8 @@ const (
 	AnnotationOperationRecord = Group + "/operation-record"
 
 	// AnnotationRetry retries a failed change when you set it on a TalosMachine, and a failed operation when you set it on a TalosOperation.
-	// Use any value, such as a date. Each new value triggers one retry; applying the same value again has no effect.
+	// On a TalosCluster, it resumes a stopped rollout. Use any value, such as a date. Each new value triggers one retry; applying the same
+	// value again has no effect.
 	AnnotationRetry = Group + "/retry"
 
 	// AnnotationAllowNetworkChange on a TalosCluster lets you change the cluster networks, the DNS domain or KubePrism of running machines

@@ -104,10 +104,14 @@ type ImageObservation struct {
 	// Patched is true if a configuration patch sets the installer image.
 	// +optional
 	Patched bool `json:"patched,omitempty"`
-	// Deferral is set if an earlier provider version has managed the machine. It holds the desired Talos version and the retry annotation of
-	// the cluster at that time. Until one of them changes, installer settings that the earlier version ignored start no upgrade.
+	// Deferral is set if an earlier provider version has managed the machine. It holds the last observed Talos version and retry
+	// annotation of the TalosCluster. While it is set, a change of the schematic needs a confirmation, which clears the field.
 	// +optional
 	Deferral string `json:"deferral,omitempty"`
+	// UnconfirmedSchematic is the ID of the desired schematic that waits for that confirmation. To confirm it, set the retry annotation of
+	// the TalosCluster to a new value.
+	// +optional
+	UnconfirmedSchematic string `json:"unconfirmedSchematic,omitempty"`
 }
 
 // MachineEtcdObservation is the observed state of a machine's etcd member.

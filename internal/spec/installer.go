@@ -3,7 +3,6 @@ package spec
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	"k8s.io/utils/ptr"
 
@@ -82,17 +81,6 @@ func CheckImage(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) error {
 		return fmt.Errorf("%s cannot be upgraded, because %w", m.GetName(), stop)
 	}
 	return nil
-}
-
-// Deferral returns the value of status.atProvider.image.deferral that defers upgrades in a cluster.
-func Deferral(c *v1alpha1.TalosCluster) string {
-	return strings.TrimSpace(c.DesiredVersions().Talos + " " + c.GetAnnotations()[v1alpha1.AnnotationRetry])
-}
-
-// IsDeferred reports whether a value of Deferral still applies. A new Talos version or a new retry annotation ends the deferral.
-func IsDeferred(c *v1alpha1.TalosCluster, deferral string) bool {
-	version, retry, _ := strings.Cut(deferral, " ")
-	return deferral != "" && version == c.DesiredVersions().Talos && !v1alpha1.IsRetried(c.GetAnnotations(), retry)
 }
 
 // Schematic returns the schematic of a machine whose installer is specified by its customizations. m may be nil.

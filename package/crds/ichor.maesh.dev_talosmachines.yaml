@@ -967,8 +967,8 @@ spec:
                         type: string
                       deferral:
                         description: |-
-                          Deferral is set if an earlier provider version has managed the machine. It holds the desired Talos version and the retry annotation of
-                          the cluster at that time. Until one of them changes, installer settings that the earlier version ignored start no upgrade.
+                          Deferral is set if an earlier provider version has managed the machine. It holds the last observed Talos version and retry
+                          annotation of the TalosCluster. While it is set, a change of the schematic needs a confirmation, which clears the field.
                         type: string
                       factory:
                         description: Factory is the host of the Image Factory that
@@ -989,6 +989,11 @@ spec:
                         description: SecureBoot is true if the machine has booted
                           with Secure Boot.
                         type: boolean
+                      unconfirmedSchematic:
+                        description: |-
+                          UnconfirmedSchematic is the ID of the desired schematic that waits for that confirmation. To confirm it, set the retry annotation of
+                          the TalosCluster to a new value.
+                        type: string
                     type: object
                   install:
                     description: Install is the progress of the machine from its first

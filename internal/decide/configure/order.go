@@ -32,6 +32,12 @@ func (h change) awaitOrder() step.Decision {
 
 // checkOrder returns a wait if the change may not start now, or nil.
 func (h change) checkOrder() step.Decision {
+	if h.c.UnconfirmedSchematic != "" {
+		return h.Wait(reasons.RolloutStopped, "The rollout is stopped, because the schematic of %s would change for the first time since "+
+			"the provider upgrade, which can alter the installer in the spec. The running image is described in status.atProvider of its "+
+			"TalosMachine. To keep that image, correct the installer in the spec. To continue, set the annotation ichor.maesh.dev/retry "+
+			"of TalosCluster %s to a new value", h.Machine.Name, h.Cluster.Name)
+	}
 	if h.c.IsDeferred {
 		return h.Wait(reasons.RolloutStopped, "The rollout is stopped, because %s had a pending change after the provider upgrade, and the "+
 			"new provider version may apply it differently. Review status.atProvider.config of its TalosMachine. To continue, set the "+
@@ -43,5 +49,6 @@ func (h change) checkOrder() step.Decision {
 // defersSending reports whether a change in progress must stop after a provider upgrade, because the machine does not have it. For example,
 // Talos may have reverted a try that now needs a reboot. An installer that may be running is always followed to its end.
 func (c Config) defersSending() bool {
-	return c.IsDeferred && c.IsPending() && (!c.IsUpgrade() || !c.Last.IsOpenUpgrade())
+	mayBeInstalling := c.IsUpgrade() && c.Last.IsOpenUpgrade()
+	return c.IsPending() && (c.UnconfirmedSchematic != "" || (c.IsDeferred && !mayBeInstalling))
 }

@@ -61,6 +61,9 @@ type Config struct {
 	Irreversible bool
 	// IsDeferred is true if no change may start, because a provider upgrade may be its only cause.
 	IsDeferred bool
+	// UnconfirmedSchematic is the desired schematic if a provider upgrade may have altered the installer in the spec. No change may start
+	// while it is set.
+	UnconfirmedSchematic string
 	// HasSnapshotStore is true if a store for etcd snapshots is configured.
 	HasSnapshotStore bool
 

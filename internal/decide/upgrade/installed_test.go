@@ -34,9 +34,3 @@ func TestTakesTaint(t *testing.T) {
 		t.Error("only a control plane that joins a running cluster must take workloads before its upgrade")
 	}
 }
-
-func TestIgnoredInstallerNotice(t *testing.T) {
-	if got := (Talos{WasIgnored: true}).Notice(""); !strings.Contains(got, "ichor.maesh.dev/retry") {
-		t.Errorf("the notice %q lacks the next step", got)
-	}
-}

@@ -46,6 +46,8 @@ func TestPlan(t *testing.T) {
 		}
 	}
 	drifted := func(in *planInput) { in.config.Active = facts.Of(false) }
+	protected := func(in *planInput) { in.talos.ProtectsSchematic, in.talos.DesiredSchematic = true, "other" }
+	otherImage := func(in *planInput) { in.talos.Image = "other" }
 	for name, tc := range map[string]struct {
 		change func(*planInput)
 		// want lists the version and the flags of the upgrade, or holds part of the error. It is empty without an upgrade.
@@ -79,7 +81,6 @@ func TestPlan(t *testing.T) {
 		"Schematic":            {func(in *planInput) { in.talos.Desired, in.talos.DesiredSchematic = current, "other" }, current},
 		"Legacy":               {func(in *planInput) { in.talos.Running, in.talos.Desired = facts.Of(older), current }, current + " with-reboot"},
 		"ConfigFirst":          {func(in *planInput) { drifted(in); in.talos.NeedsConfig = true }, ""},
-		"WasIgnored":           {func(in *planInput) { in.talos.WasIgnored = true }, ""},
 		"WrongPlatform":        {func(in *planInput) { in.talos.ImageErr = errors.New("not for aws") }, "error: not for aws"},
 		"ExperimentalArgs":     {func(in *planInput) { in.talos.ExperimentalEtcdArgs = []string{"b", "a", "b"} }, "error: start with a, b."},
 		"TwoMinors":            {func(in *planInput) { in.talos.Running = facts.Of(older) }, "error: one minor version at a time"},
@@ -96,6 +97,14 @@ func TestPlan(t *testing.T) {
 		"FailedAndRolledBack":  {recorded(Installation{BootID: "earlier", Prepared: true}, failed, rolledBack), newer + " fell-back one-way"},
 		"SchematicInstalled":   {otherSchematic("new"), current + " default prepared"},
 		"SchematicWithdrawn":   {otherSchematic(""), current + " default prepared withdrawn"},
+		"Protected":            {protected, newer + " one-way unconfirmed"},
+		"ProtectedAndKept":     {func(in *planInput) { protected(in); in.talos.DesiredSchematic = "" }, newer + " one-way"},
+		"ProtectedAndStarted":  {recorded(Installation{}, protected), newer + " one-way"},
+		"ProtectedAfterStart":  {recorded(Installation{}, protected, otherImage), newer + " one-way unconfirmed"},
+		"ProtectedInInstall":   {recorded(Installation{BootID: "boot"}, protected, otherImage), newer + " one-way"},
+		"ProtectedAfterBoot": {
+			recorded(Installation{BootID: "earlier"}, protected, otherImage, func(in *planInput) { in.talos.Running = facts.Of(newer) }), "",
+		},
 		"Withdrawn": {
 			recorded(Installation{BootID: "boot", Prepared: true}, func(in *planInput) { in.talos.Desired = current }),
 			newer + " default prepared withdrawn",
@@ -121,7 +130,7 @@ func describe(c configure.Config) string {
 	u := c.Upgrade
 	flags := map[string]bool{
 		"prepared": u.Prepared, "default": u.IsDefaultBoot, "fell-back": u.FellBack, "with-reboot": u.WithReboot, "one-way": u.Irreversible,
-		"withdrawn": c.Withdrawn,
+		"withdrawn": c.Withdrawn, "unconfirmed": c.IsUpgrade() && c.UnconfirmedSchematic != "",
 	}
 	maps.DeleteFunc(flags, func(_ string, set bool) bool { return !set })
 	return strings.TrimSpace(u.Version + " " + strings.Join(slices.Sorted(maps.Keys(flags)), " "))

@@ -128,9 +128,6 @@ func (t Talos) Notice(secret string) string {
 	case t.IsNeeded() && t.Deferred:
 		return fmt.Sprintf("The upgrade to Talos %s is deferred, because that version was in the spec before the provider supported "+
 			"Talos upgrades. To start it, remove the annotation ichor.maesh.dev/deferred-upgrade from Secret %s", t.Desired, secret)
-	case t.WasIgnored:
-		return fmt.Sprintf("The change to schematic %s is deferred, because an earlier provider version ignored this installer setting. To "+
-			"start it, set the annotation ichor.maesh.dev/retry of TalosCluster %s to a new value", t.DesiredSchematic, t.Cluster)
 	}
 	return ""
 }

@@ -28,9 +28,9 @@ func (s Subject) talosBuild() upgrade.Talos {
 		if !s.installer().ChangesSchematic(image.Schematic) {
 			t.DesiredSchematic = ""
 		}
-		if o := s.Machine.Status.AtProvider.Image; t.DesiredSchematic != "" && o != nil && spec.IsDeferred(s.Cluster, o.Deferral) {
-			t.WasIgnored = facts.Is(t.Running, t.Desired) && !spec.EarlierInstaller(s.Cluster, s.Machine).ChangesSchematic(image.Schematic)
-		}
+	}
+	if o := s.Machine.Status.AtProvider.Image; o != nil {
+		t.ProtectsSchematic = o.Deferral != ""
 	}
 	return t
 }

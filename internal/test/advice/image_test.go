@@ -196,15 +196,6 @@ var imageStories = []story{
 			do:    inOrder(setPatch(""), setInstaller(&v1alpha1.Installer{Schematic: schematicB})),
 		}},
 	},
-	{
-		name: "IgnoredByEarlierRelease", told: configOf("w-1"), ends: installedFrom(schematicB),
-		begin: booted(schematicA, talos.Image{}, useEarlierStatus,
-			setInstaller(&v1alpha1.Installer{Image: factoryHost + "/installer/" + schematicB + ":" + talosVersion})),
-		ways: []follow{{words: "set the annotation ichor.maesh.dev/retry of TalosCluster prod to a new value", do: func(w *world, _ string) {
-			w.expectUntouched("w-1")
-			w.annotateCluster(v1alpha1.AnnotationRetry, "1")
-		}}},
-	},
 }
 
 func allowNetworkChange(w *world, _ string) {

@@ -37,7 +37,7 @@ func (w *world) expectUntouched(name string) {
 	boots := w.box(name).Boots
 	for range 12 {
 		w.turn()
-		if b := w.box(name); b.Boots != boots || b.Stage != running || w.Node(name).Spec.Unschedulable {
+		if b := w.box(name); b.Boots != boots || b.Stage != running || w.Node(b.Hostname()).Spec.Unschedulable {
 			w.t.Fatalf("%s was disrupted:\n%s", name, w.state())
 		}
 	}

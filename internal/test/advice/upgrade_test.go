@@ -136,10 +136,11 @@ func upgradeFromFirstRelease(w *world) {
 
 // useEarlierStatus gives each machine the status that a provider before v0.1.0 has written.
 func useEarlierStatus(w *world, _ string) {
-	for _, b := range w.Machines {
-		m := w.machine(b.Name)
-		m.Status.AtProvider.Image = nil
-		w.must(w.Status().Update(w.t.Context(), m))
+	machines := &v1alpha1.TalosMachineList{}
+	w.must(w.List(w.t.Context(), machines))
+	for i := range machines.Items {
+		machines.Items[i].Status.AtProvider.Image = nil
+		w.must(w.Status().Update(w.t.Context(), &machines.Items[i]))
 	}
 }
 

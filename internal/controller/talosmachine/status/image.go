@@ -21,6 +21,13 @@ func EndDeferral(mg *v1alpha1.TalosMachine, r drift.Result, node facts.Known[fac
 	}
 }
 
+// SetUnconfirmedSchematic records the schematic that the next retry of the cluster confirms.
+func SetUnconfirmedSchematic(mg *v1alpha1.TalosMachine, c configure.Config) {
+	if image := mg.Status.AtProvider.Image; image != nil && c.Active.IsKnown() {
+		image.UnconfirmedSchematic = c.UnconfirmedSchematic
+	}
+}
+
 // setImage records the running image. A member whose status has a Talos version but no image was last managed by an earlier
 // release, so the call must precede the update of that version.
 func setImage(mg *v1alpha1.TalosMachine, c *v1alpha1.TalosCluster, o survey.Observation) {
@@ -31,7 +38,7 @@ func setImage(mg *v1alpha1.TalosMachine, c *v1alpha1.TalosCluster, o survey.Obse
 		}
 	}
 	if !spec.IsDeferred(c, at.Image.Deferral) {
-		at.Image.Deferral, at.ChangesDeferred = "", false
+		at.Image.Deferral, at.ChangesDeferred = spec.NextDeferral(c, mg), false
 	}
 	image, known := o.Image.Get()
 	if !known {
@@ -41,6 +48,7 @@ func setImage(mg *v1alpha1.TalosMachine, c *v1alpha1.TalosCluster, o survey.Obse
 	*at.Image = v1alpha1.ImageObservation{
 		Platform: short(image.Platform), SecureBoot: image.SecureBoot, Factory: image.Factory,
 		Overlay: short(imagefactory.OverlayIn(image.Definition)), Patched: at.Image.Patched, Deferral: at.Image.Deferral,
+		UnconfirmedSchematic: at.Image.UnconfirmedSchematic,
 	}
 	if image.Schematic == "" {
 		at.Image.CustomExtension = short(image.Extension)
