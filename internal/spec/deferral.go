@@ -8,9 +8,14 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// Deferral returns the value of status.atProvider.image.deferral that defers changes in a cluster.
+// Deferral returns the value of status.atProvider.image.deferral that defers changes in a cluster. It contains the exact retry
+// annotation, because any difference counts as a new retry.
 func Deferral(c *v1alpha1.TalosCluster) string {
-	return strings.TrimSpace(c.DesiredVersions().Talos + " " + c.GetAnnotations()[v1alpha1.AnnotationRetry])
+	version, retry := c.DesiredVersions().Talos, c.GetAnnotations()[v1alpha1.AnnotationRetry]
+	if retry == "" {
+		return version
+	}
+	return version + " " + retry
 }
 
 // IsDeferred reports whether a value of Deferral still defers all pending changes. A new Talos version or a new retry annotation ends that.

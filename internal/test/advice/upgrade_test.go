@@ -144,13 +144,18 @@ func useEarlierStatus(w *world, _ string) {
 	}
 }
 
-func TestRemovedRetryKeepsDeferral(t *testing.T) {
-	w := newWorld(t)
-	booted("", talos.Image{}, useEarlierStatus, setPatch("machine: {env: {A: b}}"))(w)
-	w.annotateCluster(v1alpha1.AnnotationRetry, "1")
-	w.expectUntouched("w-1")
-	w.editCluster(func(c *v1alpha1.TalosCluster) { delete(c.Annotations, v1alpha1.AnnotationRetry) })
-	w.expectUntouched("w-1")
+func TestEarlierRetryKeepsDeferral(t *testing.T) {
+	for name, retry := range map[string]string{"Plain": "1", "TrailingNewline": "1\n", "Blank": " "} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorld(t)
+			booted("", talos.Image{}, useEarlierStatus, setPatch("machine: {env: {A: b}}"))(w)
+			w.annotateCluster(v1alpha1.AnnotationRetry, retry)
+			w.expectUntouched("w-1")
+			w.editCluster(func(c *v1alpha1.TalosCluster) { delete(c.Annotations, v1alpha1.AnnotationRetry) })
+			w.expectUntouched("w-1")
+		})
+	}
 }
 
 func TestChangeAfterProviderUpgradeIsNotDeferred(t *testing.T) {
