@@ -36,7 +36,7 @@ func unconfirmedSchematic(name string, steps ...func(*world, string)) story {
 	return story{
 		name: "UnconfirmedSchematic" + name, told: configOf(composedWorker),
 		begin: func(w *world) {
-			upgradeProviderOfTopology(w)
+			upgradeProviderOfTopology(w, "cp-1")
 			inOrder(steps...)(w, "")
 			awaitStop(w, "")
 			w.expectUntouched("w-1")
@@ -60,10 +60,11 @@ func unconfirmedSchematic(name string, steps ...func(*world, string)) story {
 func TestSchematicIsConfirmedOnce(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	upgradeProviderOfTopology(w)
+	upgradeProviderOfTopology(w, "cp-1")
 	awaitSchematic := func(id string) {
 		w.await("w-1 runs "+id, func(w *world) bool { return w.box("w-1").Schematic == id && isComposedWorkerUpToDate(w) })
 	}
+	awaitNewProvider(w, "")
 	setPoolInstaller(&v1alpha1.Installer{Schematic: schematicB})(w, "")
 	awaitStop(w, "")
 	retryCluster("confirmed")(w, "")
@@ -72,16 +73,56 @@ func TestSchematicIsConfirmedOnce(t *testing.T) {
 	awaitSchematic(schematicA)
 }
 
-// upgradeProviderOfTopology starts the provider on a topology that an earlier release has managed. Its worker runs schematicA.
-func upgradeProviderOfTopology(w *world) {
-	composing(1, func(s *topologyv1.TalosTopologySpec) { s.Rollout.AcceptDowntime = true }, "cp-1")(w)
+func TestUnconfirmedSchematicAllowsReplacement(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	upgradeProviderOfTopology(w, three...)
+	awaitNewProvider(w, "")
+	w.topology.Spec.ControlPlanes.Installer = &v1alpha1.Installer{Schematic: schematicB}
+	awaitStop(w, "")
+	w.losePower(w.box("cp-2"))
+	w.await("the cluster reports the failure", healthyVoters(2))
+	w.replaceListed("cp-2")
+	w.await("cp-2 is replaced", func(w *world) bool {
+		w.acceptUnwipedDisks()
+		return gone(cluster+"-cp-2")(w) && healthyVoters(3)(w)
+	})
+	for _, name := range []string{"cp-1", "cp-3"} {
+		w.expectUntouched(name)
+		if got := w.box(name).Schematic; got != schematicA {
+			t.Errorf("%s runs the schematic %s, want %s", name, got, schematicA)
+		}
+	}
+}
+
+func TestRotationWaitsForUnconfirmedSchematic(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	upgradeProviderOfTopology(w, "cp-1")
+	awaitNewProvider(w, "")
+	setPoolInstaller(&v1alpha1.Installer{Schematic: schematicB})(w, "")
+	awaitStop(w, "")
+	w.rotates("authority", "Talos")
+	w.expectUntouched("w-1")
+	if rotation := w.pki().Data["rotation.yaml"]; len(rotation) > 0 {
+		t.Fatalf("the rotation has started before the confirmation:\n%s", w.state())
+	}
+	retryCluster("confirmed")(w, "")
+	w.await("the rotation succeeds", succeeded("authority"))
+}
+
+// upgradeProviderOfTopology starts the provider on a topology that an earlier release has managed. Its machines run schematicA.
+func upgradeProviderOfTopology(w *world, controlPlanes ...string) {
+	composing(len(controlPlanes), func(s *topologyv1.TalosTopologySpec) { s.Rollout.AcceptDowntime = true }, controlPlanes...)(w)
 	w.removePKIAnnotation(v1alpha1.AnnotationDeferredUpgrade) // Only an upgrade from v0.0.1 has it.
 	w.allowFactory()
 	config := &v1alpha1.ClusterProviderConfig{}
 	w.must(w.Get(w.t.Context(), client.ObjectKey{Name: "default"}, config))
 	config.Spec.ImageFactory = factoryHost
 	w.must(w.Update(w.t.Context(), config))
-	w.box("w-1").Schematic = schematicA
+	for _, b := range w.Machines {
+		b.Schematic = schematicA
+	}
 	useEarlierStatus(w, "")
 	w.restart() // The provider reads the image once per boot.
 }
