@@ -1,0 +1,47 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"sigs.k8s.io/yaml"
+)
+
+const root = "../.."
+
+// TestReleaseRefusesOutdatedParts runs the first command of the release job without the commits at which the parts passed.
+func TestReleaseRefusesOutdatedParts(t *testing.T) {
+	command := firstReleaseCommand(t)
+	if !strings.HasPrefix(command, "make slow-status") {
+		t.Fatalf("the release job starts with %q, want make slow-status", command)
+	}
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", command)
+	cmd.Dir, cmd.Env = root, append(os.Environ(), "GIT_DIR="+t.TempDir())
+	const want = "parts are not current"
+	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
+		t.Errorf("%s returned the error %v, want a failure with %q:\n%s", command, err, want, out)
+	}
+}
+
+func firstReleaseCommand(t *testing.T) string {
+	t.Helper()
+	text, err := os.ReadFile(root + "/.github/workflows/release.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var workflow struct {
+		Jobs map[string]struct{ Steps []struct{ Run string } }
+	}
+	if err := yaml.Unmarshal(text, &workflow); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range workflow.Jobs["release"].Steps {
+		if step.Run != "" {
+			return step.Run
+		}
+	}
+	t.Fatal("the release job runs no command")
+	return ""
+}
