@@ -7,12 +7,23 @@ import (
 	"testing"
 
 	"sigs.k8s.io/yaml"
+
+	"github.com/maesh/provider-ichor/internal/test/sources"
 )
 
 const root = "../.."
 
 // TestReleaseRefusesOutdatedParts runs the first command of the release job without the commits at which the parts passed.
 func TestReleaseRefusesOutdatedParts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("needs make and go")
+	}
+	sources.Track(t, root)
+	for _, input := range []string{root + "/Makefile", "main.go"} { // The test cache also records these files.
+		if _, err := os.Stat(input); err != nil {
+			t.Fatal(err)
+		}
+	}
 	command := firstReleaseCommand(t)
 	if !strings.HasPrefix(command, "make slow-status") {
 		t.Fatalf("the release job starts with %q, want make slow-status", command)
