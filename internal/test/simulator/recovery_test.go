@@ -18,7 +18,8 @@ func TestRecovery(t *testing.T) {
 	c := newTestCluster(t, endpointOf(f))
 	machines := startCluster(t, f, c, "cp1", "cp2", "cp3")
 	m, via := machines[0], c.client(t, machines[1])
-	if _, err := monitor(t, f, m).Put(testContext(t), "key", "value"); err != nil {
+	// A snapshot copies the local database of a member. Only the member that acknowledges a write is certain to have applied it.
+	if _, err := monitor(t, f, machines[1]).Put(testContext(t), "key", "value"); err != nil {
 		t.Fatal(err)
 	}
 	from, err := via.EtcdSnapshot(testContext(t), &machine.EtcdSnapshotRequest{})
