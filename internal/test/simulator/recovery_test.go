@@ -30,9 +30,7 @@ func TestRecovery(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range machines {
-		loseEtcd(t, c, m)
-	}
+	loseEtcd(t, c, machines)
 
 	ctx := client.WithNodes(testContext(t), m.Address().String())
 	reply, err := via.EtcdRecover(ctx, bytes.NewReader(snapshot))
@@ -53,8 +51,30 @@ func TestRecovery(t *testing.T) {
 	}
 }
 
-// loseEtcd wipes a machine's EPHEMERAL, and waits until it looks for an etcd to join.
-func loseEtcd(t *testing.T, c *testCluster, m *Machine) {
+// loseEtcd wipes three control planes in order. It first stops the last member, because the first machine would rejoin the old cluster
+// while the other two have quorum.
+func loseEtcd(t *testing.T, c *testCluster, machines []*Machine) {
+	t.Helper()
+	last := machines[len(machines)-1]
+	if err := last.SetFault(FaultEtcdStopped, true); err != nil {
+		t.Fatal(err)
+	}
+	poll(t, "etcd stops on "+last.Name(), func(context.Context) error {
+		if state, healthy := last.EtcdState(); healthy {
+			return fmt.Errorf("it is healthy in state %q", state)
+		}
+		return nil
+	})
+	for _, m := range machines {
+		wipeEtcd(t, c, m)
+	}
+	if err := last.SetFault(FaultEtcdStopped, false); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// wipeEtcd wipes a machine's EPHEMERAL, and waits until it looks for an etcd to join.
+func wipeEtcd(t *testing.T, c *testCluster, m *Machine) {
 	t.Helper()
 	in, boot := wipe(labelEphemeral), m.BootID()
 	in.Graceful = false
