@@ -64,8 +64,12 @@ slow: tools ## Run slow checks and record the results: PART=faults runs one part
 	@$(SLOW) $(PART)
 
 .PHONY: slow-status
-slow-status: ## List the slow checks, and whether their inputs changed since they last passed; STRICT=1 fails if any did
+slow-status: ## List the slow checks, and whether their inputs changed since they last passed; STRICT=1 checks the release set instead
 	@$(SLOW) -status $(if $(filter-out 0,$(STRICT)),-strict)
+
+.PHONY: qualify
+qualify: tools ## Run the parts of the release set that have not passed since the previous release (up to three hours); needs root
+	@$(SLOW) -qualify
 
 .PHONY: e2e
 e2e: build tools ## Run the outdated slow checks on real Crossplane; FORCE=1 runs all of them, E2E_FLAGS=--part=short runs one lab

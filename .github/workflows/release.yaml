@@ -25,7 +25,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # make slow-status compares with earlier commits.
+          fetch-depth: 0 # make slow-status needs the commits since the previous release.
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:

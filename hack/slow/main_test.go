@@ -13,8 +13,8 @@ import (
 
 const root = "../.."
 
-// TestReleaseRefusesOutdatedParts runs the first command of the release job without the commits at which the parts passed.
-func TestReleaseRefusesOutdatedParts(t *testing.T) {
+// TestReleaseRequiresTheReleaseSet runs the first command of the release job in a repository without the commits at which the parts passed.
+func TestReleaseRequiresTheReleaseSet(t *testing.T) {
 	if testing.Short() {
 		t.Skip("needs make and go")
 	}
@@ -28,9 +28,10 @@ func TestReleaseRefusesOutdatedParts(t *testing.T) {
 	if !strings.HasPrefix(command, "make slow-status") {
 		t.Fatalf("the release job starts with %q, want make slow-status", command)
 	}
-	cmd := exec.CommandContext(t.Context(), "sh", "-c", command)
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "GIT_DIR="+t.TempDir())
-	const want = "parts are not current"
+	const commit = "git -c user.name=test -c user.email=test@example.org -c commit.gpgsign=false commit --allow-empty -qm test; "
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", "git init -q --bare; export GIT_WORK_TREE=$GIT_DIR; "+commit+"git tag v0.1.0; "+commit+command)
+	cmd.Dir, cmd.Env = root, append(os.Environ(), "GIT_DIR="+t.TempDir(), "GOFLAGS=-buildvcs=false")
+	const want = "have not passed since the release v0.1.0"
 	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
 		t.Errorf("%s returned the error %v, want a failure with %q:\n%s", command, err, want, out)
 	}

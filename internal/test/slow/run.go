@@ -1,6 +1,7 @@
 package slow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,7 +82,7 @@ func (r Runner) runPart(ctx context.Context, p Part, force bool) error {
 	}
 	start := time.Now()
 	if err := p.test(ctx, r.Out, timeout); err != nil {
-		if problem == "" && ctx.Err() == nil { // A part that has failed must not stay current.
+		if ctx.Err() == nil { // An earlier success must not hide the failure.
 			return errors.Join(err, updateRecord(r.Parts, p.Name, nil))
 		}
 		return err
@@ -104,23 +105,18 @@ func (r Runner) recordSuccess(ctx context.Context, p Part, result success, befor
 	return updateRecord(r.Parts, p.Name, &result)
 }
 
-// PrintStatus prints one line for each part, and returns the number of parts that are not current.
-func (r Runner) PrintStatus(ctx context.Context) (outdated int, err error) {
+// PrintStatus prints one line for each part.
+func (r Runner) PrintStatus(ctx context.Context) error {
 	const format = "%-26s %-10s %8s  %s\n"
 	fmt.Fprintf(r.Out, format, "PART", "PASSED AT", "DURATION", "STATUS")
 	for _, p := range r.Parts {
 		last, problem, err := status(ctx, p)
 		if err != nil {
-			return 0, err
+			return err
 		}
-		if problem == "" {
-			problem = "current"
-		} else {
-			outdated++
-		}
-		fmt.Fprintf(r.Out, format, p.Name, last.commit, last.duration, problem)
+		fmt.Fprintf(r.Out, format, p.Name, last.commit, last.duration, cmp.Or(problem, "current"))
 	}
-	return outdated, nil
+	return nil
 }
 
 // status returns the last success of a part, and the reason why it is not current. The reason is empty for a current part.

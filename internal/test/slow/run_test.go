@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -65,26 +66,24 @@ func TestRunner(t *testing.T) {
 			}
 		}
 	}
-	// A release is refused unless this count is zero.
-	wantOutdated := func(want int, reason string) {
+	wantStatus := func(want string) {
 		t.Helper()
 		var out strings.Builder
-		got, err := Runner{Parts: parts, Out: &out}.PrintStatus(t.Context())
-		if got != want || err != nil || !strings.Contains(out.String(), reason) {
-			t.Fatalf("got %d outdated parts and error %v, want %d and the status %q:\n%s", got, err, want, reason, &out)
+		if err := (Runner{Parts: parts, Out: &out}).PrintStatus(t.Context()); err != nil || !strings.Contains(out.String(), want) {
+			t.Fatalf("got the error %v, want the status %q:\n%s", err, want, &out)
 		}
 	}
-	wantOutdated(3, "does not have the commit")
+	wantStatus("does not have the commit")
 	run("b", `no part or group "b"`)
 	run("a", "TestA/missing did not run", "TestA/skipped did not run", "a-ok: passed")
 	parts = parts[2:]
 	run("a", "a-ok: skipped")
-	wantOutdated(0, "current")
+	wantStatus("current")
 
 	t.Setenv("BROKEN", "1")
 	run("a-ok", "a-ok: FAILED")
 	run("a", "a-ok: FAILED")
-	wantOutdated(1, "no recorded success")
+	wantStatus("no recorded success")
 	t.Setenv("BROKEN", "")
 	run("a", "a-ok: passed")
 
@@ -92,11 +91,50 @@ func TestRunner(t *testing.T) {
 	for _, file := range append([]string{"crds.md", "other/b.go", "program/b_test.go", "used/b_test.go"}, inputs...) {
 		write(file, "package "+strings.Replace(filepath.Dir(file), "program", "main", 1))
 	}
-	wantOutdated(1, "stale: 5 files changed")
+	wantStatus("stale: 5 files changed")
 	run("a", "not recorded, because crds/a/b.yaml differs")
 	commit()
 	changed, err := changedInputs(t.Context(), parts[0], "HEAD^")
 	if diff := cmp.Diff(inputs, changed); diff != "" || err != nil {
 		t.Errorf("changed inputs: %v, -want +got:\n%s", err, diff)
+	}
+}
+
+func TestReleaseSetHasOnlyParts(t *testing.T) {
+	for _, name := range ReleaseSet {
+		if !slices.ContainsFunc(Parts(), func(p Part) bool { return p.Name == name }) {
+			t.Errorf("%s is not a part", name)
+		}
+	}
+}
+
+// TestUnqualified checks that a success counts from its commit until the next release, whatever changes in between.
+func TestUnqualified(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const commit = "git -c user.name=test -c user.email=test@example.org -c commit.gpgsign=false commit --allow-empty -qm test; "
+	const pass = "echo a $(git rev-parse --short=10 HEAD) 1s > " + recordFile + "; "
+	for _, step := range []struct {
+		name, script string
+		want         []string
+	}{
+		{"no record", "git init -q; mkdir hack; " + commit + "git branch first", []string{"a"}},
+		{"passed in the release", pass + commit, []string{"a"}},
+		{"passed after the release", pass, nil},
+		{"changed afterwards", commit, nil},
+		{"after a pre-release", "git tag v0.1.0-rc.1; " + commit, nil},
+		{"at the new tag", "git tag v0.1.0", nil},
+		{"after the new tag", commit, []string{"a"}},
+		{"passed on a discarded commit", commit + pass + "git reset -q HEAD^", []string{"a"}},
+	} {
+		if _, err := output(t.Context(), "sh", "-ec", step.script); err != nil {
+			t.Fatal(err)
+		}
+		release, err := PreviousRelease(t.Context(), "first")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := Unqualified(t.Context(), release, []string{"a"}); err != nil || !slices.Equal(got, step.want) {
+			t.Errorf("%s: got %q and the error %v, want %q", step.name, got, err, step.want)
+		}
 	}
 }
