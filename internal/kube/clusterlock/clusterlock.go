@@ -46,7 +46,7 @@ type Holder struct {
 	Kind string    `json:"kind"`
 	Name string    `json:"name"`
 	UID  types.UID `json:"uid"`
-	// Part distinguishes several holders of a shared lock that belong to one object, for example by machine UID.
+	// Part distinguishes several holders that belong to one object, for example by machine UID.
 	Part types.UID `json:"part,omitempty"`
 	// Purpose describes the work to users.
 	Purpose string `json:"purpose,omitempty"`

@@ -22,6 +22,7 @@ import (
 const (
 	annotationPrefix        = "clusterlock.ichor.maesh.dev/"
 	annotationName          = annotationPrefix + "holder-name"
+	annotationPart          = annotationPrefix + "part"
 	annotationPurpose       = annotationPrefix + "purpose"
 	annotationSession       = annotationPrefix + "session"
 	annotationIrreversible  = annotationPrefix + "irreversible"
@@ -55,6 +56,7 @@ func decode(lease *coordinationv1.Lease) State {
 	irreversible, marked := a[annotationIrreversible]
 	one := Slot{Session: a[annotationSession], version: string(lease.GetUID()) + "/" + lease.GetResourceVersion()}
 	one.Holder = Holder{Kind: kind, Name: cmp.Or(a[annotationName], identity), UID: types.UID(uid), Purpose: a[annotationPurpose]}
+	one.Holder.Part = types.UID(a[annotationPart])
 	one.Irreversible = marked && irreversible != "false"
 	if t := lease.Spec.AcquireTime; t != nil {
 		one.Since = t.Time
@@ -109,6 +111,9 @@ func encode(lease *coordinationv1.Lease, s State, now time.Time) error {
 	if s.Exclusive {
 		identity = first.Holder.Kind + "/" + string(first.Holder.UID)
 		a[annotationPurpose], a[annotationSession] = first.Holder.Purpose, first.Session
+		if part := first.Holder.Part; part != "" {
+			a[annotationPart] = string(part)
+		}
 	} else if err := encodeSlots(a, annotationSharedHolders, s.Holders); err != nil {
 		return err
 	}
