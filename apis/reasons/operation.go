@@ -30,6 +30,8 @@ const (
 const (
 	// SnapshotAmbiguous means that a restore names no snapshot, and that it is unknown which one has the most recent data.
 	SnapshotAmbiguous = "SnapshotAmbiguous"
+	// SnapshotUnusable means that the snapshot is missing or corrupt, belongs to another cluster, or cannot be decrypted.
+	SnapshotUnusable = "SnapshotUnusable"
 	// NotAcknowledged means that spec.restore.clusterID does not match the ID of the cluster.
 	NotAcknowledged = "NotAcknowledged"
 	// EtcdServes means that etcd has quorum, and that the operation names no snapshot or names the snapshot that was already restored.

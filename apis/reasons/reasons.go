@@ -17,10 +17,32 @@ const (
 const (
 	// ProviderInside means that the provider runs in the cluster that it manages.
 	ProviderInside = "ProviderInside"
-	// PKINotSaved means that the provider runs in the cluster that it manages, and that the PKI may have no copy outside of it.
-	PKINotSaved = "PKINotSaved"
 	// ProviderOutside means that the cluster was self-managed, and now has a separate management cluster.
 	ProviderOutside = "ProviderOutside"
+)
+
+// `BackedUp` reasons (TalosCluster and topology).
+const (
+	// SnapshotCurrent means that the store has the latest scheduled etcd snapshot, and that the PKI is saved.
+	SnapshotCurrent = "SnapshotCurrent"
+	// NoSnapshotStore means that the provider config has no snapshot store.
+	NoSnapshotStore = "NoSnapshotStore"
+	// NoSnapshot means that no etcd snapshot was taken yet, or that the store no longer has the latest one.
+	NoSnapshot = "NoSnapshot"
+	// SnapshotStale means that a scheduled etcd snapshot is more than an hour late.
+	SnapshotStale = "SnapshotStale"
+	// BackupUnknown means that the snapshot store or the PKI cannot be read. It is also a reason of Ready before a bootstrap.
+	BackupUnknown = "BackupUnknown"
+	// PKINotSaved means that the PKI may have no copy outside of the management cluster. It is also a reason of `SelfManaged`.
+	PKINotSaved = "PKINotSaved"
+)
+
+// `ManifestsApplied` and `CredentialsPublished` reasons (TalosCluster). While it waits, `ManifestsApplied` has the reason RollingOut.
+const (
+	// WorkDone means that the manifests or the credentials are up to date.
+	WorkDone = "UpToDate"
+	// WorkFailed means that the last attempt failed. The message has the cause, and the provider retries automatically.
+	WorkFailed = "AttemptFailed"
 )
 
 // EtcdHealthy reasons (TalosCluster).
@@ -51,6 +73,8 @@ const (
 	// Bootstrapping means that the Bootstrap call was sent, and that etcd or the Kubernetes API is still starting. It is also a reason of
 	// EtcdHealthy.
 	Bootstrapping = "Bootstrapping"
+	// SnapshotsExist means that a new cluster is not bootstrapped, because the store has etcd snapshots of its cluster ID.
+	SnapshotsExist = "SnapshotsExist"
 	// AwaitingApproval means that the machine is not configured until you set spec.forProvider.approved to true.
 	AwaitingApproval = "AwaitingApproval"
 	// AwaitingCluster means that the machine's TalosCluster or its PKI does not exist yet, or that the cluster is still starting.
@@ -78,6 +102,9 @@ const (
 const (
 	// AllUpdated means that every machine runs the desired configuration and versions.
 	AllUpdated = "AllUpdated"
+	// UpdatingManifests means that all machines are up to date, and that CoreDNS and kube-proxy are not. The condition `ManifestsApplied`
+	// has the details.
+	UpdatingManifests = "UpdatingManifests"
 	// RollingOut means that machines are being updated or are waiting to be updated.
 	RollingOut = "RollingOut"
 )

@@ -36,6 +36,10 @@ const (
 	// separated by commas. The provider writes it, and a topology deletes a VM only after this confirmation.
 	AnnotationRemovedMachines = Group + "/removed-machines"
 
+	// AnnotationRemovedNodes on a TalosCluster lists the Nodes of the last removed machines as `<name>=<time>`, separated by commas. The
+	// provider writes it, and a restore deletes those Nodes again.
+	AnnotationRemovedNodes = Group + "/removed-nodes"
+
 	// AnnotationOperationRecord on a TalosOperation records its progress, as an OperationRecord in JSON. The provider writes it. An
 	// operation that is restored from a backup without this annotation starts again.
 	AnnotationOperationRecord = Group + "/operation-record"
@@ -88,8 +92,8 @@ const (
 	// clients that use an earlier endpoint stay valid.
 	AnnotationEndpoints = Group + "/endpoints"
 
-	// AnnotationSavedPKI on the PKI Secret is the SHA-256 digest of the secrets.yaml that you have stored outside of a self-managed
-	// cluster. The warning `PKINotSaved` ends when it matches the Secret.
+	// AnnotationSavedPKI on the PKI Secret is the SHA-256 digest of the secrets.yaml that you have saved. `ichorctl export` writes it.
+	// The reason `PKINotSaved` ends when it matches the Secret.
 	AnnotationSavedPKI = Group + "/saved-pki"
 
 	// AnnotationDeferredUpgrade on the PKI Secret holds the Talos version and schematic that the spec had when the provider was upgraded
@@ -137,6 +141,9 @@ const (
 
 	// LabelCluster on Secrets and Leases names the TalosCluster that they belong to.
 	LabelCluster = Group + "/cluster"
+
+	// LabelAutomatic marks the TalosOperation of a snapshot that the provider has requested. The retention count of the cluster applies.
+	LabelAutomatic = Group + "/automatic"
 
 	// FinalizerMachine is the only finalizer of a TalosMachine. A second finalizer would prevent Crossplane from calling Delete.
 	FinalizerMachine = Group + "/machine-removal"

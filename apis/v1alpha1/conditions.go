@@ -16,6 +16,17 @@ const (
 	// TypeRolledOut on a TalosCluster is True while every machine runs the desired configuration and versions.
 	TypeRolledOut xpv2.ConditionType = "RolledOut"
 
+	// TypeBackedUp on a TalosCluster is True while the store has a current etcd snapshot and the PKI is saved. It does not affect Ready.
+	TypeBackedUp xpv2.ConditionType = "BackedUp"
+
+	// TypeManifestsApplied on a TalosCluster reports the update of CoreDNS, kube-proxy and the other bootstrap manifests after an upgrade.
+	// A cluster has this condition from its first such update.
+	TypeManifestsApplied xpv2.ConditionType = "ManifestsApplied"
+
+	// TypeCredentialsPublished on a TalosCluster reports whether the Secrets of spec.forProvider.credentials are up to date. Only a cluster
+	// that has had such credentials has this condition.
+	TypeCredentialsPublished xpv2.ConditionType = "CredentialsPublished"
+
 	// TypeSelfManaged on a TalosCluster is True if the cluster is also the management cluster. Other clusters do not have this condition.
 	TypeSelfManaged xpv2.ConditionType = "SelfManaged"
 

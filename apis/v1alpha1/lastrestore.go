@@ -10,9 +10,9 @@ import (
 // A LastRestore is the value of AnnotationLastRestore.
 // +kubebuilder:object:generate=false
 type LastRestore struct {
-	// At is when etcd was bootstrapped from the snapshot. Revisions from before and after that time cannot be compared.
+	// At is when etcd was bootstrapped from the snapshot.
 	At metav1.Time `json:"at"`
-	// LostMembers are the etcd member IDs of the machines that the restore did not wipe.
+	// LostMembers are the etcd member IDs of the machines that the restore did not wipe. The provider wipes them if they return.
 	LostMembers []uint64 `json:"lostMembers,omitempty"`
 }
 

@@ -41,9 +41,11 @@ type OperationRecord struct {
 
 // A RestoreRecord is the persisted progress of an etcd restore.
 type RestoreRecord struct {
-	// Snapshot is the name of the verified snapshot, and Revision is a lower bound for its etcd revision.
+	// Snapshot is the name of the verified snapshot, and Revision is its etcd revision.
 	Snapshot string `json:"snapshot,omitempty"`
 	Revision int64  `json:"revision,omitempty"`
+	// FirstRevision is the raised revision with which etcd starts from the snapshot.
+	FirstRevision int64 `json:"firstRevision,omitempty"`
 	// TakenAt is when the snapshot was taken.
 	TakenAt metav1.Time `json:"takenAt,omitzero"`
 	// WrittenAt is when the data in the snapshot was last written. It is zero if that is unknown.

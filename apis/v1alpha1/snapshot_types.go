@@ -1,6 +1,7 @@
 package v1alpha1
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"time"
@@ -9,6 +10,7 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 )
 
 // A SnapshotStore specifies where etcd snapshots are stored. A snapshot contains all Kubernetes API objects of a cluster.
@@ -25,7 +27,8 @@ type SnapshotStore struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^/[^/].*$')",message="must be an absolute path, such as /snapshots"
 	Directory string `json:"directory,omitempty"`
 
-	// Encryption encrypts snapshots with age before they are stored. Default: no client-side encryption.
+	// Encryption configures the age encryption of snapshots. Default: each snapshot is encrypted to a key that is derived from the PKI of
+	// its cluster.
 	// +optional
 	Encryption *SnapshotEncryption `json:"encryption,omitempty"`
 }
@@ -87,30 +90,36 @@ type SnapshotPolicy struct {
 }
 
 // SnapshotEncryption configures the age encryption of snapshots.
+// +kubebuilder:validation:XValidation:rule="!has(self.disabled) || !self.disabled || !has(self.recipients)",message="recipients cannot be set while disabled is true"
 type SnapshotEncryption struct {
-	// Recipients lists age public keys, which start with age1. The private key of any recipient can decrypt a snapshot. Required.
+	// Disabled stores new snapshots in plain text. Encrypted snapshots stay readable. Default: false.
+	// +optional
+	Disabled bool `json:"disabled,omitempty"`
+
+	// Recipients lists age public keys, which start with age1. Each private key can decrypt a snapshot, in addition to the PKI of the
+	// cluster. Default: none.
+	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
 	// +kubebuilder:validation:items:MaxLength=128
 	// +kubebuilder:validation:items:XValidation:rule="self.matches('^age1[02-9ac-hj-np-z]{58}$')",message="must be an age public key, as printed by age-keygen"
-	Recipients []string `json:"recipients"`
+	Recipients []string `json:"recipients,omitempty"`
 
-	// IdentitySecretRef selects the Secret key that contains an age private key, in the format of age-keygen. It is only needed for a
-	// restore, so you can add it at that time.
+	// IdentitySecretRef selects the Secret key that contains an age private key, in the format of age-keygen. It is only needed to
+	// restore a snapshot that the PKI cannot decrypt, such as an encrypted file from talosctl.
 	// +optional
 	IdentitySecretRef *xpv2.SecretKeySelector `json:"identitySecretRef,omitempty"`
 }
 
 // A SnapshotSchedule configures periodic etcd snapshots.
-// +kubebuilder:validation:XValidation:rule="has(self.schedule)",message="schedule must be set, such as 0 */6 * * *"
 type SnapshotSchedule struct {
-	// Schedule is a cron expression: minute, hour, day of month, month, day of week. For example, "0 */6 * * *" is every six hours.
-	// Required.
+	// Schedule is a cron expression: minute, hour, day of month, month, day of week. Default: "0 */6 * * *", which is every six
+	// hours.
 	// +optional
 	// +kubebuilder:validation:MaxLength=128
 	// +kubebuilder:validation:XValidation:rule="self.matches('^([-0-9A-Za-z*/,?]+ +){4}[-0-9A-Za-z*/,?]+$')",message="must be a cron expression of five fields, such as 0 */6 * * * for every six hours"
-	Schedule string `json:"schedule"`
+	Schedule string `json:"schedule,omitempty"`
 
 	// TimeZone is the IANA time zone of schedule, such as Europe/Vienna. Default: UTC.
 	// +optional
@@ -118,35 +127,47 @@ type SnapshotSchedule struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^[0-9A-Za-z_+/-]*$') && self != 'Local'",message="must be the name of a time zone, such as Europe/Vienna"
 	TimeZone string `json:"timeZone,omitempty"`
 
-	// Keep is the number of scheduled snapshots to retain, from 1 to 1000. Older ones are deleted after a new one is stored. Default: 28.
+	// Keep is the number of automatic snapshots to retain, from 1 to 1000. It counts the scheduled snapshots, and those from upgrades and
+	// restores. Older ones are deleted after a new one is stored. Default: 28.
 	// +optional
 	// +kubebuilder:default=28
 	// +kubebuilder:validation:XValidation:rule="self >= 1 && self <= 1000",message="must be a number from 1 to 1000"
 	Keep int `json:"keep,omitempty"`
 }
 
-// DefaultSnapshotsKept is the default number of automatic snapshots to retain.
-const DefaultSnapshotsKept = 28
+// These are the defaults of a SnapshotSchedule.
+const (
+	DefaultSnapshotSchedule = "0 */6 * * *"
+	DefaultSnapshotsKept    = 28
+)
+
+// SnapshotSchedule returns the schedule with its defaults. It applies whenever the provider config has a snapshot store.
+func (c *TalosCluster) SnapshotSchedule() SnapshotSchedule {
+	s := ptr.Deref(c.Spec.ForProvider.Snapshots, SnapshotSchedule{})
+	s.Schedule, s.Keep = cmp.Or(s.Schedule, DefaultSnapshotSchedule), cmp.Or(s.Keep, DefaultSnapshotsKept)
+	return s
+}
 
 // snapshotTTL is how long the TalosOperation of an automatic snapshot is kept after it finishes, in seconds.
 const snapshotTTL = int32(24 * time.Hour / time.Second)
 
-// SnapshotOperation returns the TalosOperation for an automatic etcd snapshot. Its name is derived from the due time, so a stale cache
-// cannot cause a duplicate operation.
-func SnapshotOperation(cluster types.NamespacedName, due time.Time, keep int) *TalosOperation {
-	ttl := snapshotTTL
+// SnapshotOperation returns the TalosOperation for an automatic etcd snapshot. Its name is derived from the minute of the request, so
+// concurrent requests share one operation.
+func SnapshotOperation(cluster types.NamespacedName, at time.Time) *TalosOperation {
 	return &TalosOperation{
-		ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: fmt.Sprintf("%s-snapshot-%d", cluster.Name, due.Unix()/60)},
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: cluster.Namespace, Name: fmt.Sprintf("%s-snapshot-%d", cluster.Name, at.Unix()/60),
+			Labels: map[string]string{LabelAutomatic: "true"},
+		},
 		Spec: TalosOperationSpec{
-			Kind: OperationSnapshot, ClusterRef: ClusterReference{Name: cluster.Name},
-			Snapshot: &SnapshotParameters{Keep: keep}, TTLSecondsAfterFinished: &ttl,
+			Kind: OperationSnapshot, ClusterRef: ClusterReference{Name: cluster.Name}, TTLSecondsAfterFinished: ptr.To(snapshotTTL),
 		},
 	}
 }
 
 // A SnapshotReference references an etcd snapshot of the same cluster.
 type SnapshotReference struct {
-	// Snapshot is the name of the snapshot in the store. Default: the latest snapshot.
+	// Snapshot is the name of the snapshot in the store. Default: the snapshot with the newest data.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	Snapshot string `json:"snapshot,omitempty"`
@@ -161,8 +182,7 @@ type SnapshotObservation struct {
 	// Machine is the name of the TalosMachine that the snapshot was taken from.
 	// +optional
 	Machine string `json:"machine,omitempty"`
-	// Revision is a lower bound for the etcd revision of the snapshot. It is unset if the revision could not be read from the Kubernetes
-	// API.
+	// Revision is the etcd revision of the data in the snapshot.
 	// +optional
 	Revision int64 `json:"revision,omitempty"`
 	// Size is the size of the snapshot in bytes.

@@ -61,6 +61,12 @@ type TalosClusterParameters struct {
 	// +optional
 	RestoreFrom *SnapshotReference `json:"restoreFrom,omitempty"`
 
+	// SkipRestoreOf confirms that etcd starts empty although the store has snapshots of this cluster ID. Set it to the name of the latest
+	// snapshot, which the condition Ready shows. It does not cover later snapshots. Default: such a cluster is not bootstrapped.
+	// +optional
+	// +kubebuilder:validation:MaxLength=512
+	SkipRestoreOf string `json:"skipRestoreOf,omitempty"`
+
 	// Vars defines variables for the patches that set substitute. A name consists of letters, digits and underscores. A value is one line
 	// of at most 1024 characters, and is not confidential.
 	// +optional
@@ -85,7 +91,8 @@ type TalosClusterParameters struct {
 	// +kubebuilder:validation:MaxItems=8
 	Credentials []LimitedCredentials `json:"credentials,omitempty"`
 
-	// Snapshots schedules etcd snapshots. The provider config specifies where they are stored. Default: no scheduled snapshots.
+	// Snapshots schedules etcd snapshots. The provider config specifies where they are stored. Default: every six hours, if the provider
+	// config has a snapshot store.
 	// +optional
 	Snapshots *SnapshotSchedule `json:"snapshots,omitempty"`
 }
@@ -160,14 +167,16 @@ type SecretsBundleReference struct {
 	// +kubebuilder:validation:XValidation:rule="self.size() <= 253 && self.matches('^[0-9a-z]([-0-9a-z.]*[0-9a-z])?$')",message="must be the name of a Secret"
 	Name string `json:"name"`
 
-	// Key is the key in the Secret that contains the bundle, in YAML. Default: secrets.yaml.
+	// Key is the key in the Secret that contains the bundle in YAML, or a file from `ichorctl export`. For an encrypted file, the Secret
+	// also needs the age identity in the key age.key. Default: secrets.yaml.
 	// +optional
 	// +kubebuilder:default="secrets.yaml"
 	Key string `json:"key,omitempty"`
 
 	// TalosVersion is the Talos version that the cluster was originally created with, such as v1.9.0. The provider generates machine
 	// configurations for that version, so newer defaults do not change the imported machines. Keep it when you upgrade Talos, because a
-	// change can reboot every machine. Default: detected from the running configuration.
+	// change can reboot every machine. Default: the version in a file from `ichorctl export`, or else detected from the running
+	// configuration.
 	// +optional
 	// +kubebuilder:validation:MaxLength=128
 	// +kubebuilder:validation:XValidation:rule="self.matches('^v?1[.][0-9]+([.][0-9]+(-[0-9A-Za-z.-]+)?)?$')",message="must be the Talos version that the cluster was created with, such as v1.9.0"
@@ -342,6 +351,7 @@ type TalosClusterStatus struct {
 // +kubebuilder:printcolumn:name="TALOS",type="string",JSONPath=".status.atProvider.rollout.talos"
 // +kubebuilder:printcolumn:name="KUBERNETES",type="string",JSONPath=".status.atProvider.rollout.kubernetes"
 // +kubebuilder:printcolumn:name="DISRUPTION",type="string",JSONPath=".status.atProvider.disruption.holder"
+// +kubebuilder:printcolumn:name="BACKUP",type="string",JSONPath=".status.conditions[?(@.type=='BackedUp')].reason"
 // +kubebuilder:printcolumn:name="ENDPOINT",type="string",JSONPath=".spec.forProvider.endpoint",priority=1
 // +kubebuilder:printcolumn:name="AGE",type="date",JSONPath=".metadata.creationTimestamp"
 // +kubebuilder:validation:XValidation:rule="size(self.metadata.name) <= 50",message="metadata.name of a TalosCluster must be at most 50 characters: Secret and Lease names are derived from it"

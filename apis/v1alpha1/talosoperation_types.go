@@ -170,8 +170,9 @@ type RollbackParameters struct {
 
 // SnapshotParameters configure snapshot retention.
 type SnapshotParameters struct {
-	// Keep is the number of snapshots to retain, from 1 to 1000. It counts only snapshots of this cluster that were taken with keep set.
-	// Older ones are deleted after this snapshot is stored. Default: this snapshot is retained until you delete it.
+	// Keep is the number of snapshots to retain, from 1 to 1000. It counts only snapshots of this cluster that were requested with keep
+	// set, and not the automatic ones. Older ones are deleted after this snapshot is stored. Default: this snapshot is retained until you
+	// delete it.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self >= 1 && self <= 1000",message="must be a number from 1 to 1000"
 	Keep int `json:"keep,omitempty"`

@@ -218,6 +218,26 @@ tests:
               description: >-
                 The status of the latest TalosOperation of kind EtcdSnapshot gives the cause.
               runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorsnapshotmissed
+  - name: backups
+    interval: 5m
+    input_series:
+      - {series: 'ichor_backed_up{namespace="default",cluster="prod",reason="NoSnapshotStore"}', values: '0x5 stale'}
+      - {series: 'ichor_backed_up{namespace="default",cluster="prod",reason="PKINotSaved"}', values: '_x5 0x20'}
+      - {series: 'ichor_backed_up{namespace="default",cluster="late",reason="SnapshotStale"}', values: '0x25'}
+      - {series: 'ichor_backed_up{namespace="default",cluster="other",reason="SnapshotCurrent"}', values: '1x25'}
+    alert_rule_test:
+      - eval_time: 55m
+        alertname: IchorNotBackedUp
+        exp_alerts: []
+      - eval_time: 65m
+        alertname: IchorNotBackedUp
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: default, cluster: prod}
+            exp_annotations:
+              summary: The cluster default/prod may be impossible to rebuild
+              description: >-
+                The BackedUp condition of the TalosCluster gives the cause.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichornotbackedup
   - name: reconciles are delayed, and a tenth of the machines cannot be watched
     interval: 1m
     input_series:

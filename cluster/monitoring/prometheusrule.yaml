@@ -121,6 +121,16 @@ spec:
             description: >-
               The status of the latest TalosOperation of kind EtcdSnapshot gives the cause.
             runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorsnapshotmissed
+        - alert: IchorNotBackedUp
+          # IchorSnapshotMissed covers a stale snapshot.
+          expr: max by (namespace, cluster) (ichor_backed_up{reason!="SnapshotStale"}) == 0
+          for: 1h
+          labels: {severity: warning}
+          annotations:
+            summary: The cluster {{ $labels.namespace }}/{{ $labels.cluster }} may be impossible to rebuild
+            description: >-
+              The BackedUp condition of the TalosCluster gives the cause.
+            runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichornotbackedup
         - alert: IchorBootstrapRepeated
           expr: sum by (namespace, cluster) (ichor_bootstraps_total) > 1
           labels: {severity: warning}

@@ -1,4 +1,4 @@
-# Configures a snapshot store and takes one etcd snapshot. For a schedule, set spec.forProvider.snapshots of the TalosCluster.
+# Configures a snapshot store and takes one etcd snapshot. Every cluster then also gets an encrypted snapshot every six hours.
 # This file replaces the ClusterProviderConfig from providerconfig.yaml, so it repeats those settings. Add your own settings too.
 apiVersion: v1
 kind: Secret

@@ -60,7 +60,7 @@ spec:
               volumeMounts:
                 - {name: tmp, mountPath: /tmp}
           volumes:
-            # An etcd restore stores a temporary copy of the database here.
+            # Snapshots and restores store an encrypted temporary copy of the etcd database here.
             - name: tmp
               emptyDir: {}
 ---

@@ -29,7 +29,12 @@ func TestReleaseRequiresTheReleaseSet(t *testing.T) {
 		t.Fatalf("the release job starts with %q, want make slow-status", command)
 	}
 	const commit = "git -c user.name=test -c user.email=test@example.org -c commit.gpgsign=false commit --allow-empty -qm test; "
-	cmd := exec.CommandContext(t.Context(), "sh", "-ec", "git init -q --bare; export GIT_WORK_TREE=$GIT_DIR; "+commit+"git tag v0.1.0; "+commit+command)
+	cmd := exec.CommandContext(
+		t.Context(),
+		"sh",
+		"-ec",
+		"git init -q --bare; export GIT_WORK_TREE=$GIT_DIR; "+commit+"git tag v0.1.0; "+commit+command,
+	)
 	cmd.Dir, cmd.Env = root, append(os.Environ(), "GIT_DIR="+t.TempDir(), "GOFLAGS=-buildvcs=false")
 	const want = "have not passed since the release v0.1.0"
 	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out), want) {

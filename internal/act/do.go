@@ -87,7 +87,7 @@ func (a *Actor) Do(ctx context.Context, j Job, d step.Act) error {
 	switch d.Step {
 	case step.Record:
 		return a.recordRemoval(ctx, j.Lock, j.Object, d.Record)
-	case step.Cordon, step.Drain, step.Uncordon, step.UpdateNode, step.DeleteNode:
+	case step.Cordon, step.Drain, step.Uncordon, step.UpdateNode, step.DeleteNode, step.DeleteRestoredNode:
 		return a.doNodeStep(ctx, j, t, d)
 	case step.RemoveMember:
 		return a.removeMember(ctx, j.Lock, d, t, d.Member, j.peers())
@@ -200,6 +200,9 @@ func (a *Actor) doNodeStep(ctx context.Context, j Job, t Target, d step.Act) err
 	case step.UpdateNode:
 		return a.updateNode(ctx, j.Lock, d, t, k, j.Object)
 	case step.DeleteNode:
+		return a.deleteNode(ctx, j.Lock, d, t, k)
+	case step.DeleteRestoredNode: // The Node has no machine to compare its identity with.
+		t.Node, t.UUID, t.NodeMachineID = d.Node, "", ""
 		return a.deleteNode(ctx, j.Lock, d, t, k)
 	default:
 		return fmt.Errorf("cannot %s %q: not a Node step", d.Step, t.Name)

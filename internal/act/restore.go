@@ -12,8 +12,8 @@ import (
 type Snapshot struct {
 	// Name is the name of the snapshot in the store.
 	Name string
-	// Read streams the snapshot to a writer. It returns an error if the snapshot is incomplete or corrupt.
-	Read func(ctx context.Context, to io.Writer) error
+	// Send calls upload with a function that streams the data to restore. It returns an error if the snapshot is incomplete or corrupt.
+	Send func(ctx context.Context, upload func(read func(to io.Writer) error) error) error
 }
 
 // A Recoverer bootstraps etcd from a snapshot. *talos.Client implements it.
@@ -34,7 +34,7 @@ func (a *Actor) recoverEtcd(ctx context.Context, j Job, d step.Act, t Target, m 
 	last, err := a.background.Last(key)
 	if last != send {
 		return a.inBackground(j.Lock, t, send, func(ctx context.Context) error {
-			return m.SendSnapshot(ctx, func(to io.Writer) error { return j.Snapshot.Read(ctx, to) })
+			return j.Snapshot.Send(ctx, func(read func(io.Writer) error) error { return m.SendSnapshot(ctx, read) })
 		})
 	}
 	a.background.Forget(key)

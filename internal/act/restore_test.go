@@ -43,7 +43,9 @@ func TestRecover(t *testing.T) {
 			m := &fakeMachine{ledger: l, uuid: uuid}
 			reconcile, end := context.WithCancel(t.Context()) // It ends just before the call, which must not cancel the call.
 			defer end()
-			j.Snapshot = Snapshot{Name: "nightly", Read: func(context.Context, io.Writer) error { return tc.broken }}
+			j.Snapshot = Snapshot{Name: "nightly", Send: func(_ context.Context, upload func(func(io.Writer) error) error) error {
+				return upload(func(io.Writer) error { return tc.broken })
+			}}
 			j.Recorder = recorderFunc(func() error { l.addf("note"); end(); return tc.untold })
 			var failed error
 			for range tc.passes {

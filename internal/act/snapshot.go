@@ -35,7 +35,7 @@ func (a *Actor) requestSnapshot(ctx context.Context, lock Lock, d step.Act, t Ta
 	}
 	cluster := types.NamespacedName{Namespace: mg.GetNamespace(), Name: mg.ClusterName()}
 	// All callers share one operation for as long as its snapshot counts as current.
-	op := v1alpha1.SnapshotOperation(cluster, a.clock.Now().Truncate(facts.MaxSnapshotAge), v1alpha1.DefaultSnapshotsKept)
+	op := v1alpha1.SnapshotOperation(cluster, a.clock.Now().Truncate(facts.MaxSnapshotAge))
 	if err := a.kube.Create(ctx, op); err != nil && !kerrors.IsAlreadyExists(err) {
 		return fmt.Errorf("cannot request an etcd snapshot before changing %q: %w", t.Name, err)
 	}

@@ -3,7 +3,9 @@
 package connect
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"strings"
 	"sync"
@@ -154,6 +156,19 @@ func (c *Connector) evictStale(now time.Time) {
 	}
 }
 
+// PKI returns the secrets bundle of a cluster with its history, and the Secret that holds it.
+func (c *Connector) PKI(ctx context.Context, cluster *v1alpha1.TalosCluster) (*machineconfig.Bundle, *corev1.Secret, error) {
+	s, err := c.getPKISecret(ctx, cluster)
+	if s == nil {
+		return nil, nil, cmp.Or(err, missingPKI(cluster))
+	}
+	b, err := parsePKI(cluster, s)
+	return b, s, err
+}
+
+// PKIDigest returns the SHA-256 hash of a secrets bundle, which does not reveal its keys.
+func PKIDigest(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
+
 // getPKISecret returns the cluster's PKI Secret, or nil if it does not exist.
 func (c *Connector) getPKISecret(ctx context.Context, cluster *v1alpha1.TalosCluster) (*corev1.Secret, error) {
 	s := &corev1.Secret{}
@@ -184,7 +199,7 @@ func parsePKI(cluster *v1alpha1.TalosCluster, s *corev1.Secret) (*machineconfig.
 			"Secret from a backup",
 			s.GetName(), b.ClusterID(), cluster.GetName(), id)
 	}
-	contract, endpoints := s.GetAnnotations()[v1alpha1.AnnotationTalosContract], []string(nil)
+	contract, endpoints := cmp.Or(s.GetAnnotations()[v1alpha1.AnnotationTalosContract], b.Contract()), b.Endpoints()
 	if ref := cluster.Spec.ForProvider.SecretsRef; ref != nil && ref.TalosVersion != "" {
 		contract = v1alpha1.NormalizeVersion(ref.TalosVersion)
 	}

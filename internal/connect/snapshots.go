@@ -13,6 +13,7 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
@@ -32,47 +33,65 @@ const (
 // Snapshots opens the snapshot store of a cluster. Each cluster has its own folder, <namespace>/<name>, and snapshot names cannot escape
 // it. A snapshot contains all Kubernetes objects of its cluster, so the owners of other clusters must not be able to read it.
 func (c *Connector) Snapshots(ctx context.Context, cluster *v1alpha1.TalosCluster) (*snapshotstore.Repository, error) {
-	ref := providerConfigRef(cluster)
-	spec, _, err := c.getConfigSpec(ctx, cluster.GetNamespace(), ref)
+	store, s, err := c.SnapshotStore(ctx, cluster)
 	if err != nil {
-		return nil, fmt.Errorf("cannot get %s %q: %w", ref.Kind, ref.Name, err)
+		return nil, err
 	}
-	s := spec.Snapshots
-	if !s.Exists() {
-		return nil, ErrNoSnapshotStore
+	keys, err := c.snapshotKeys(ctx, cluster, providerConfigRef(cluster), ptr.Deref(s.Encryption, v1alpha1.SnapshotEncryption{}))
+	if err != nil {
+		return nil, err
 	}
-	var keys snapshotstore.Keys
-	if e := s.Encryption; e != nil {
-		if keys, err = c.snapshotKeys(ctx, cluster.GetNamespace(), ref, e); err != nil {
-			return nil, err
-		}
-	}
-	folder := path.Join(cluster.GetNamespace(), cluster.GetName())
-	switch {
-	case s.S3 != nil:
-		bucket, err := c.bucket(ctx, cluster.GetNamespace(), ref, s.S3)
-		if err != nil {
-			return nil, err
-		}
-		return snapshotstore.NewRepository(bucket, folder, keys), nil
-	case ref.Kind != v1alpha1.ClusterProviderConfigKind:
-		return nil, errors.New("only a ClusterProviderConfig can store snapshots in a local directory of the provider")
-	}
-	return snapshotstore.NewRepository(snapshotstore.Directory(s.Directory), folder, keys), nil
+	return snapshotstore.NewRepository(store, path.Join(cluster.GetNamespace(), cluster.GetName()), keys), nil
 }
 
+// SnapshotStore opens the store in the provider config of a cluster, and returns it with its settings. It needs no PKI.
+func (c *Connector) SnapshotStore(
+	ctx context.Context,
+	cluster *v1alpha1.TalosCluster,
+) (snapshotstore.Store, *v1alpha1.SnapshotStore, error) {
+	ref := providerConfigRef(cluster)
+	spec, _, err := c.getConfigSpec(ctx, cluster.GetNamespace(), ref)
+	switch s := spec.Snapshots; {
+	case err != nil:
+		return nil, nil, fmt.Errorf("cannot get %s %q: %w", ref.Kind, ref.Name, err)
+	case !s.Exists():
+		return nil, nil, ErrNoSnapshotStore
+	case s.S3 != nil:
+		bucket, err := c.bucket(ctx, cluster.GetNamespace(), ref, s.S3)
+		return bucket, s, err
+	case ref.Kind != v1alpha1.ClusterProviderConfigKind:
+		return nil, nil, errors.New("only a ClusterProviderConfig can store snapshots in a local directory of the provider")
+	default:
+		return snapshotstore.Directory(s.Directory), s, nil
+	}
+}
+
+// snapshotKeys returns the keys in a provider config, and the key that is derived from the PKI of the cluster.
 func (c *Connector) snapshotKeys(
-	ctx context.Context, namespace string, ref *xpv2.ProviderConfigReference, e *v1alpha1.SnapshotEncryption,
+	ctx context.Context, cluster *v1alpha1.TalosCluster, ref *xpv2.ProviderConfigReference, e v1alpha1.SnapshotEncryption,
 ) (snapshotstore.Keys, error) {
 	identities := ""
 	if sel := e.IdentitySecretRef; sel != nil {
-		s, err := c.getConfigSecret(ctx, namespace, ref, "spec.snapshots.encryption.identitySecretRef", sel.SecretReference)
+		s, err := c.getConfigSecret(ctx, cluster.GetNamespace(), ref, "spec.snapshots.encryption.identitySecretRef", sel.SecretReference)
 		if err != nil {
 			return snapshotstore.Keys{}, err
 		}
 		identities = string(s.Data[sel.Key])
 	}
-	return snapshotstore.ParseKeys(e.Recipients, identities)
+	keys, err := snapshotstore.ParseKeys(e.Recipients, identities)
+	if err != nil {
+		return keys, err
+	}
+	bundle, _, err := c.PKI(ctx, cluster)
+	if _, isMissing := errors.AsType[*NotReadyError](err); isMissing && (e.Disabled || len(e.Recipients) > 0) {
+		return keys, nil // A cluster that is managed through a talosconfig has no PKI.
+	} else if err != nil {
+		return keys, err
+	}
+	if keys, err = keys.WithBundle(bundle); e.Disabled {
+		keys = keys.WithoutEncryption()
+	}
+	return keys, err
 }
 
 func (c *Connector) bucket(

@@ -1,8 +1,10 @@
 package connect
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"strings"
 	"testing"
@@ -13,6 +15,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 // TestSnapshots: who may write a ProviderConfig of his own namespace gets neither at the Secrets nor at the snapshots of others.
@@ -31,6 +35,7 @@ func TestSnapshots(t *testing.T) {
 	encrypted.Encryption = &v1alpha1.SnapshotEncryption{IdentitySecretRef: &xpv2.SecretKeySelector{
 		SecretReference: xpv2.SecretReference{Name: "store", Namespace: site1}, Key: "age",
 	}}
+	pki, _ := pkiSecret(t)
 	cases := map[string]struct {
 		kind    string
 		store   *v1alpha1.SnapshotStore
@@ -57,7 +62,7 @@ func TestSnapshots(t *testing.T) {
 			w := newWorld(
 				t,
 				secret(site1, tc.data),
-				secret("elsewhere", keys),
+				secret("elsewhere", keys), pki.DeepCopy(),
 				&v1alpha1.ProviderConfig{ObjectMeta: metav1.ObjectMeta{Namespace: site1, Name: own}, Spec: spec},
 				&v1alpha1.ClusterProviderConfig{
 					ObjectMeta: metav1.ObjectMeta{Name: others},
@@ -123,10 +128,45 @@ func TestTenantBuckets(t *testing.T) {
 					ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("policy-", i)}, Spec: v1alpha1.ClusterProviderConfigSpec{SnapshotPolicy: p},
 				})
 			}
-			_, err := newWorld(t, objects...).connector.Snapshots(t.Context(), cluster(using(tc.kind, "store")))
+			_, _, err := newWorld(t, objects...).connector.SnapshotStore(t.Context(), cluster(using(tc.kind, "store")))
 			if !strings.Contains(fmt.Sprint(err), tc.want) {
-				t.Errorf("Snapshots() = %v, want %q", err, tc.want)
+				t.Errorf("SnapshotStore() = %v, want %q", err, tc.want)
 			}
 		})
+	}
+}
+
+func TestSnapshotEncryption(t *testing.T) {
+	const recipient = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
+	pki, _ := pkiSecret(t)
+	for name, tc := range map[string]struct {
+		encryption *v1alpha1.SnapshotEncryption
+		lacksPKI   bool
+		want       string
+	}{
+		"Default":             {want: "encrypted: true, readable: true"},
+		"Recipient":           {encryption: &v1alpha1.SnapshotEncryption{Recipients: []string{recipient}}, want: "encrypted: true, readable: true"},
+		"Disabled":            {encryption: &v1alpha1.SnapshotEncryption{Disabled: true}, want: "encrypted: false, readable: true"},
+		"NoPKI":               {lacksPKI: true, want: "does not exist"},
+		"RecipientWithoutPKI": {encryption: &v1alpha1.SnapshotEncryption{Recipients: []string{recipient}}, lacksPKI: true, want: "encrypted: true, readable: false"},
+	} {
+		objects := []client.Object{siteConfig(func(s *v1alpha1.ProviderConfigSpec) {
+			s.Snapshots = &v1alpha1.SnapshotStore{Directory: t.TempDir(), Encryption: tc.encryption}
+		})}
+		if !tc.lacksPKI {
+			objects = append(objects, pki.DeepCopy())
+		}
+		k, err := newWorld(t, objects...).connector.Snapshots(t.Context(), cluster())
+		got := fmt.Sprint(err)
+		if err == nil {
+			s, err := k.Take(t.Context(), snapshotstore.Snapshot{Name: "s"}, func(_ context.Context, to io.Writer) error {
+				_, err := to.Write(kit.EtcdSnapshot("data"))
+				return err
+			})
+			got = fmt.Sprintf("encrypted: %t, readable: %t", s.Encrypted, err == nil && k.CheckKey(t.Context(), s) == nil)
+		}
+		if !strings.Contains(got, tc.want) {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
 	}
 }

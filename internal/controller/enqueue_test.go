@@ -275,8 +275,9 @@ func (b *bench) keepPace() {
 	b.t.Helper()
 	got := slices.Sorted(maps.Keys(b.pace.Overdue()))
 	want := []string{
-		"managed/taloscluster.ichor.maesh.dev", "managed/talosmachine.ichor.maesh.dev", "providerconfig/clusterproviderconfig",
-		"providerconfig/providerconfig", "talosinventory.ichor.maesh.dev", "talosoperation.ichor.maesh.dev",
+		"credentials.taloscluster.ichor.maesh.dev", "managed/taloscluster.ichor.maesh.dev", "managed/talosmachine.ichor.maesh.dev",
+		"manifests.taloscluster.ichor.maesh.dev", "providerconfig/clusterproviderconfig", "providerconfig/providerconfig",
+		"snapshots.taloscluster.ichor.maesh.dev", "talosinventory.ichor.maesh.dev", "talosoperation.ichor.maesh.dev",
 	}
 	if !slices.Equal(got, want) {
 		b.t.Errorf("the pace is kept by %q, want %q", got, want)

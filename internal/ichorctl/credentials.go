@@ -47,14 +47,16 @@ func (c *Call) newCredentialCommand(key credential) *cobra.Command {
 	return cmd
 }
 
-func (c *Call) getCredential(ctx context.Context, key credential, name string) ([]byte, error) {
-	var of *v1alpha1.TalosCluster
-	var err error
+// clusterOrOnly returns the named cluster, or the only cluster of the namespace if the name is empty.
+func (c *Call) clusterOrOnly(ctx context.Context, name string) (*v1alpha1.TalosCluster, error) {
 	if name == "" {
-		of, err = c.onlyCluster(ctx, "as an argument")
-	} else {
-		of, err = findAs[*v1alpha1.TalosCluster](ctx, c, name)
+		return c.onlyCluster(ctx, "as an argument")
 	}
+	return findAs[*v1alpha1.TalosCluster](ctx, c, name)
+}
+
+func (c *Call) getCredential(ctx context.Context, key credential, name string) ([]byte, error) {
+	of, err := c.clusterOrOnly(ctx, name)
 	if err != nil {
 		return nil, err
 	}

@@ -113,7 +113,7 @@ func (c *Call) newRootCommand() *cobra.Command {
 		c.newExplainCommand(),
 		c.newWaitCommand(),
 	)
-	root.AddCommand(c.newImportCommand(), c.newInitCommand(), c.newSupportCommand(), c.newSnapshotCommand())
+	root.AddCommand(c.newImportCommand(), c.newInitCommand(), c.newSupportCommand(), c.newSnapshotCommand(), c.newExportCommand())
 	root.AddCommand(c.newCredentialCommand(kubeconfig), c.newCredentialCommand(talosconfig))
 	root.AddCommand(c.newVersionCommand())
 	addUsageToArgErrors(root)

@@ -156,7 +156,8 @@ func create(t *testing.T, kube client.WithWatch, documents string) {
 			t.Fatalf("%T is no object", decoded)
 		}
 		_, isClass := o.(*v1alpha1.TalosMachineClass)
-		if o.GetNamespace() == "" && !isClass {
+		_, isConfig := o.(*v1alpha1.ClusterProviderConfig)
+		if o.GetNamespace() == "" && !isClass && !isConfig {
 			o.SetNamespace("metal")
 		}
 		o.SetUID(types.UID(o.GetName()))

@@ -26,6 +26,7 @@ const renderedCertificateTTL = 365 * 24 * time.Hour
 type renderFlags struct {
 	files            []string
 	secrets, dir     string
+	identity         string
 	snapshot         string
 	generatesSecrets bool
 }
@@ -51,7 +52,8 @@ func (c *Call) newRenderCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error { return c.render(cmd.Context(), f, args) },
 	}
 	cmd.Flags().StringSliceVarP(&f.files, "filename", "f", nil, "YAML or JSON files, or directories; use - for standard input")
-	cmd.Flags().StringVar(&f.secrets, "secrets", "", "File with a secrets bundle, in the format of talosctl gen secrets")
+	cmd.Flags().StringVar(&f.secrets, "secrets", "", "File from the command export, or a secrets bundle from talosctl gen secrets")
+	cmd.Flags().StringVar(&f.identity, "identity", "", "File with the age key that decrypts the file of --secrets")
 	cmd.Flags().BoolVar(&f.generatesSecrets, "generate-secrets", false, "Create the file of --secrets with a new bundle")
 	cmd.Flags().StringVarP(&f.dir, "output", "o", "", "Directory for the files; required with --secrets")
 	cmd.Flags().StringVar(&f.snapshot, "recover-from", "", "Unencrypted etcd snapshot to print the restore commands for")
@@ -72,7 +74,7 @@ func (f renderFlags) check(ctx context.Context) error {
 		return errors.New("a restore needs the existing secrets bundle. Specify it with --secrets, and omit --generate-secrets")
 	}
 	dir := snapshotstore.NewRepository(snapshotstore.Directory(filepath.Dir(f.snapshot)), "", snapshotstore.Keys{})
-	return dir.Read(ctx, snapshotstore.Snapshot{Name: filepath.Base(f.snapshot), External: true}, io.Discard)
+	return dir.Read(ctx, snapshotstore.Snapshot{Name: filepath.Base(f.snapshot), File: filepath.Base(f.snapshot)}, io.Discard)
 }
 
 func (c *Call) render(ctx context.Context, f renderFlags, only []string) error {
@@ -92,7 +94,7 @@ func (c *Call) render(ctx context.Context, f renderFlags, only []string) error {
 		return err
 	}
 	if bundle != nil {
-		r.Warnings = append(r.Warnings, adoptionWarnings(r)...)
+		r.Warnings = append(r.Warnings, adoptionWarnings(r, bundle)...)
 	}
 	for _, warning := range r.Warnings {
 		fmt.Fprintln(c.Err, "warning:", warning)
@@ -123,12 +125,12 @@ func (c *Call) writeCluster(f renderFlags, r preview.Rendering, bundle *machinec
 }
 
 // adoptionWarnings returns the settings that the provider or talosctl need, in addition to the configurations.
-func adoptionWarnings(r preview.Rendering) (all []string) {
+func adoptionWarnings(r preview.Rendering, bundle *machineconfig.Bundle) (all []string) {
 	p := r.Cluster.Spec.ForProvider
 	switch {
 	case p.SecretsRef == nil:
 		all = append(all, "secretsRef is not set. Set it before you apply the manifests, or the provider generates other keys")
-	case p.SecretsRef.TalosVersion == "":
+	case p.SecretsRef.TalosVersion == "" && len(bundle.Endpoints()) == 0: // An exported file has the version.
 		all = append(all, "secretsRef.talosVersion is not set, so the configurations are for a cluster that was created with Talos "+
 			p.Versions.Talos+". Otherwise, set it to the first version of the cluster")
 	}
@@ -168,19 +170,11 @@ func (f renderFlags) bundle(talosVersion string) (*machineconfig.Bundle, error) 
 	case f.generatesSecrets:
 		return machineconfig.NewBundle(talosVersion)
 	}
-	bundle, err := readBundle(f.secrets)
+	bundle, err := readBundle(f.secrets, f.identity)
 	if errors.Is(err, fs.ErrNotExist) && f.snapshot == "" {
 		err = fmt.Errorf("%w. To create one, add --generate-secrets", err)
 	}
 	return bundle, err
-}
-
-func readBundle(path string) (*machineconfig.Bundle, error) {
-	data, err := readFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the secrets bundle: %w", err)
-	}
-	return machineconfig.ParseBundle(data)
 }
 
 func (c *Call) writeBundle(path string, bundle *machineconfig.Bundle) error {

@@ -12,6 +12,7 @@ import (
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 const (
@@ -88,7 +89,8 @@ func TestRenderPrintsCommands(t *testing.T) {
 	t.Chdir(t.TempDir())
 	approved := strings.Replace(fmt.Sprintf(renderedTopology, "v1.14.1")+privatePatch, "address: 198.51.100.6",
 		"address: 198.51.100.6, maintenanceAddress: 198.51.100.9, approved: true", 1)
-	for name, data := range map[string][]byte{"db": etcdSnapshot(1), "cut": etcdSnapshot(1)[:512]} {
+	snapshot, _ := kit.EtcdDatabase{}.Snapshot()
+	for name, data := range map[string][]byte{"db": snapshot, "cut": snapshot[:512]} {
 		if err := os.WriteFile(name, data, 0o600); err != nil {
 			t.Fatal(err)
 		}

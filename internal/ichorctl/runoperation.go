@@ -74,7 +74,7 @@ func (c *Call) newOperationRunCommand() *cobra.Command {
 	f.StringVar(&a.cluster, "of", "", "Target cluster (default: the cluster of the machines, or the only cluster in the namespace)")
 	f.StringVar(&a.authority, "authority", "", "RotateCA: the CA to rotate, Talos or Kubernetes")
 	f.StringVar(&a.snapshot, "snapshot", "",
-		"EtcdRestore: the snapshot to restore (default: data from a surviving etcd member, or else the latest snapshot)")
+		"EtcdRestore: the snapshot to restore (default: the newest data on the control planes or in the store)")
 	f.StringSliceVar(&a.lost, "lost", nil, "EtcdRestore: control plane machines that are permanently lost")
 	f.IntVar(&a.keep, "keep", 0, "EtcdSnapshot: number of snapshots to retain (default: all)")
 	f.BoolVar(&a.paused, "paused", false, "Create the operation paused; start it with operation resume")

@@ -11,66 +11,92 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/restore"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 )
 
-const helpSnapshotStore = "The store is a directory, or a bucket in the form https://<endpoint>/<bucket>/<prefix>. A bucket needs\n" +
-	"AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. AWS_SESSION_TOKEN, AWS_REGION and AWS_CA_BUNDLE are optional."
+const helpSnapshotStore = "Without --from, the command finds the store, its credentials and the keys through the management cluster.\n" +
+	"With --from, it needs no cluster. The store is then a directory, or a bucket in the form https://<endpoint>/<bucket>/<prefix>. A\n" +
+	"bucket needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. AWS_SESSION_TOKEN, AWS_REGION and AWS_CA_BUNDLE are optional."
 
-var errNoSnapshot = errors.New("the store has no usable snapshot of this cluster. Check --from, --namespace and the cluster name")
+var errNoSnapshot = errors.New("the store has no usable snapshot of this cluster. Check the store, --namespace and the cluster name")
 
 type snapshotFlags struct{ from, identity, secrets, file string }
 
 func (c *Call) newSnapshotCommand() *cobra.Command {
 	var f snapshotFlags
-	example := func(command, flags string) string {
-		return fmt.Sprintf("  %s snapshot %s prod --from https://s3.example.org/etcd-snapshots/fleet%s", c.Name, command, flags)
+	example := func(command, flags, offline string) string {
+		return fmt.Sprintf(
+			"  %[1]s snapshot %[2]s prod%[3]s\n  %[1]s snapshot %[2]s prod --from https://s3.example.org/etcd-snapshots/fleet%[4]s%[3]s",
+			c.Name,
+			command,
+			flags,
+			offline,
+		)
 	}
 	group := &cobra.Command{
-		Use: "snapshot", Short: "Read stored etcd snapshots without a cluster", Example: example("list", ""), RunE: requireSubcommand,
-		Long: "Read stored etcd snapshots without a management cluster.\n\n" + helpSnapshotStore,
+		Use: "snapshot", Short: "Read stored etcd snapshots", Example: example("list", "", ""), RunE: requireSubcommand,
+		Long: "Read stored etcd snapshots.\n\n" + helpSnapshotStore,
 	}
 	list := &cobra.Command{
-		Use: "list CLUSTER --from STORE", Short: "List the stored snapshots of a cluster", Example: example("list", ""),
-		Long: "List the stored snapshots of a cluster, starting with the latest.\n\n" + helpSnapshotStore,
-		Args: cobra.ExactArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: func(cmd *cobra.Command, args []string) error { return c.listSnapshots(cmd.Context(), f.from, args[0]) },
+		Use:     "list CLUSTER",
+		Short:   "List the stored snapshots of a cluster",
+		Example: example("list", "", ""),
+		Long: "List the stored snapshots of a cluster, starting with the latest. Earlier clusters of that name have another cluster ID.\n\n" +
+			helpSnapshotStore,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(cmd *cobra.Command, args []string) error { return c.listSnapshots(cmd.Context(), f, args[0]) },
 	}
 	get := &cobra.Command{
-		Use: "get CLUSTER [SNAPSHOT] --from STORE -o FILE", Short: "Download, decrypt and verify a snapshot",
-		Long: "Download and decrypt an etcd snapshot, and verify its checksum. The default is the snapshot with the newest data.\n\n" +
-			"The file works with talosctl bootstrap --recover-from. It has mode 0600, and an existing file is never overwritten.\n\n" +
-			helpSnapshotStore,
-		Example: example("get", " --identity age.key -o db.snapshot"),
+		Use: "get CLUSTER [SNAPSHOT] -o FILE", Short: "Download, decrypt and verify a snapshot",
+		Long: "Download, decrypt and verify an etcd snapshot. The default is the snapshot with the newest data.\n\n" +
+			"The file works with talosctl bootstrap --recover-from. Its revision is raised, so that all clients list the restored objects.\n" +
+			"Download it again for each restore. It has mode 0600, and an existing file is never overwritten.\n\n" + helpSnapshotStore,
+		Example: example("get", " -o db.snapshot", " --secrets secrets.yaml"),
 		Args:    cobra.RangeArgs(1, 2), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return c.getSnapshot(cmd.Context(), f, args[0], append(args, "")[1])
 		},
 	}
 	group.PersistentFlags().StringVar(&f.from, "from", "", "Bucket URL or directory of the snapshot store")
-	get.Flags().StringVar(&f.identity, "identity", "", "File with the age key of an encrypted snapshot")
-	get.Flags().StringVar(&f.secrets, "secrets", "", "Secrets bundle to compare the cluster ID with; a file from talosctl has no ID")
+	get.Flags().StringVar(&f.identity, "identity", "", "File with an age key that decrypts the snapshot or the file of --secrets")
+	get.Flags().StringVar(&f.secrets, "secrets", "", "Exported keys or secrets bundle, which selects the cluster ID and decrypts the snapshot")
 	get.Flags().StringVarP(&f.file, "output", "o", "", "File to create")
 	group.AddCommand(list, get)
 	return group
 }
 
-func (c *Call) listSnapshots(ctx context.Context, from, cluster string) error {
-	snapshots, err := c.openSnapshots(from, cluster, "")
+// readListing lists a folder, and prints a warning for the files that it skips. An empty folder is an error.
+func (c *Call) readListing(ctx context.Context, store clusterStore) (snapshotstore.Listing, error) {
+	l, err := store.List(ctx)
+	if warning := l.Warning(); warning != nil {
+		fmt.Fprintln(c.Err, "warning:", warning)
+	}
+	if len(l.Snapshots) == 0 {
+		err = cmp.Or(err, errNoSnapshot)
+	}
+	return l, err
+}
+
+func (c *Call) listSnapshots(ctx context.Context, f snapshotFlags, cluster string) error {
+	store, err := c.openSnapshots(ctx, f, cluster)
 	if err != nil {
 		return err
 	}
-	all, err := snapshots.List(ctx)
-	if err != nil || len(all) == 0 {
-		return cmp.Or(err, errNoSnapshot)
+	l, err := c.readListing(ctx, store)
+	if err != nil {
+		return err
 	}
 	w := tabwriter.NewWriter(c.Out, 0, 0, 3, ' ', 0)
-	fmt.Fprintln(w, "NAME\tTAKEN\tREVISION\tBYTES\tENCRYPTED\tDAMAGE")
-	for _, s := range all {
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%t\t%s\n",
-			singleLine(s.Name), s.TakenAt.UTC().Format(time.RFC3339), s.Revision, s.Size, s.Encrypted, cmp.Or(singleLine(s.Copy.Damage), "none"))
+	fmt.Fprintln(w, "NAME\tTAKEN\tREVISION\tBYTES\tENCRYPTED\tDAMAGE\tCLUSTER ID")
+	for _, s := range l.Snapshots {
+		damage := cmp.Or(singleLine(s.Copy.Damage), "none")
+		if s.File != "" {
+			damage = "invalid description"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%t\t%s\t%.8s\n",
+			singleLine(s.Name), s.TakenAt.UTC().Format(time.RFC3339), s.Revision, s.Size, s.Encrypted, damage, singleLine(s.ClusterID))
 	}
 	return w.Flush()
 }
@@ -79,23 +105,32 @@ func (c *Call) getSnapshot(ctx context.Context, f snapshotFlags, cluster, name s
 	if f.file == "" {
 		return errors.New("specify the file for the snapshot with -o")
 	}
-	snapshots, err := c.openSnapshots(f.from, cluster, f.identity)
+	store, err := c.openSnapshots(ctx, f, cluster)
 	if err == nil && name == "" {
-		name, err = c.newestSnapshot(ctx, snapshots)
+		name, err = c.newestSnapshot(ctx, store)
 	}
 	if err != nil {
 		return err
 	}
-	s, err := snapshots.Get(ctx, name)
+	s, err := store.Get(ctx, name)
 	if err != nil {
 		return err
 	}
-	if err := checkSnapshot(s, f.secrets); err != nil {
-		return err
+	if err := restore.CheckSnapshot(s.Candidate(), cmp.Or(store.clusterID, s.ClusterID)); err != nil {
+		return fmt.Errorf("%w. Name another snapshot", err)
 	}
-	switch err := download(ctx, snapshots, s, f.file); {
-	case errors.Is(err, snapshotstore.ErrNoKey), errors.Is(err, snapshotstore.ErrWrongKey):
-		return fmt.Errorf("cannot decrypt snapshot %q: specify a file with the matching age key with --identity", name)
+	err = createPrivateFile(f.file, func(to *os.File) error {
+		db, err := store.Prepare(ctx, s, c.Clock.Now())
+		if err != nil {
+			return err
+		}
+		defer db.Close()
+		return db.WriteSnapshot(ctx, to)
+	})
+	switch {
+	case errors.Is(err, snapshotstore.ErrNoKey):
+		return fmt.Errorf("cannot decrypt snapshot %q: specify the keys of its cluster with --secrets, or a file with the matching age key "+
+			"with --identity", name)
 	case err != nil:
 		return err
 	}
@@ -104,12 +139,20 @@ func (c *Call) getSnapshot(ctx context.Context, f snapshotFlags, cluster, name s
 }
 
 // newestSnapshot returns the name of the snapshot that a restore would select.
-func (c *Call) newestSnapshot(ctx context.Context, snapshots *snapshotstore.Repository) (string, error) {
-	all, err := snapshots.List(ctx)
+func (c *Call) newestSnapshot(ctx context.Context, store clusterStore) (string, error) {
+	l, err := c.readListing(ctx, store)
 	if err != nil {
 		return "", err
 	}
-	switch newest, refusal := restore.Select(facts.Cluster{TakenAt: c.Clock.Now()}, snapshotstore.Candidates(all)); {
+	id := store.clusterID
+	for _, s := range l.Snapshots {
+		id = cmp.Or(id, s.ClusterID)
+	}
+	all := l.Of(id)
+	if store.clusterID == "" && len(all) < len(l.Snapshots) {
+		return "", errors.New("the store has snapshots of several clusters with this name. Specify the keys of one with --secrets")
+	}
+	switch newest, refusal := restore.Select(c.Clock.Now(), snapshotstore.Candidates(all)); {
 	case refusal != nil:
 		return "", fmt.Errorf("cannot determine which snapshot has the newest data. Name one from the output of %s snapshot list", c.Name)
 	case newest.Name == "":
@@ -117,31 +160,4 @@ func (c *Call) newestSnapshot(ctx context.Context, snapshots *snapshotstore.Repo
 	default:
 		return newest.Name, nil
 	}
-}
-
-// checkSnapshot returns an error if etcd cannot start from a snapshot, or if the snapshot does not match the secrets bundle at a path.
-func checkSnapshot(s snapshotstore.Snapshot, secrets string) error {
-	if s.Copy.Damage != "" {
-		return fmt.Errorf("snapshot %q is a copy of a damaged database: %s. Name another snapshot", s.Name, s.Copy.Damage)
-	}
-	if secrets == "" {
-		return nil
-	}
-	bundle, err := readBundle(secrets)
-	if err != nil {
-		return err
-	}
-	return restore.CheckSnapshot(s.Candidate(), bundle.ClusterID())
-}
-
-// download writes a snapshot to a new file. It removes the file unless the checksum is correct.
-func download(ctx context.Context, snapshots *snapshotstore.Repository, s snapshotstore.Snapshot, path string) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return fmt.Errorf("cannot write the snapshot: %w", err)
-	}
-	if err := errors.Join(snapshots.Read(ctx, s, file), file.Close()); err != nil {
-		return errors.Join(err, os.Remove(path))
-	}
-	return nil
 }

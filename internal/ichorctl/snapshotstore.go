@@ -1,44 +1,100 @@
 package ichorctl
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/url"
 	"os"
 	"path"
+	"path/filepath"
 	"strings"
 
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// openSnapshots opens the folder of a cluster in a bucket or a directory. identity is the path of an age key file, or empty.
-func (c *Call) openSnapshots(from, cluster, identity string) (*snapshotstore.Repository, error) {
+// A clusterStore is the folder of one cluster in a snapshot store.
+type clusterStore struct {
+	*snapshotstore.Repository
+
+	// clusterID is empty if neither a file nor the management cluster has supplied it.
+	clusterID string
+}
+
+// openSnapshots opens the folder of a cluster in the store of --from, or else in the store that the management cluster specifies.
+func (c *Call) openSnapshots(ctx context.Context, f snapshotFlags, name string) (clusterStore, error) {
 	ns, err := c.manifestNamespace()
 	if err != nil {
-		return nil, err
+		return clusterStore{}, err
 	}
-	var identities []byte
-	if identity != "" {
-		if identities, err = readFile(identity); err != nil {
-			return nil, fmt.Errorf("cannot read the age key: %w", err)
-		}
+	of := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name}}
+	if ns, name, isQualified := strings.Cut(name, "/"); isQualified {
+		of.Namespace, of.Name = ns, name
 	}
-	keys, err := snapshotstore.ParseKeys(nil, string(identities))
+	var store snapshotstore.Store
+	if f.from != "" {
+		store, err = openStore(f.from)
+	} else if store, err = c.findStore(ctx, of); err != nil {
+		err = fmt.Errorf("cannot find the snapshot store through the management cluster: %w. Specify the store with --from", err)
+	}
+	if err != nil {
+		return clusterStore{}, err
+	}
+	keys, id, err := c.snapshotKeys(ctx, f, of)
+	return clusterStore{snapshotstore.NewRepository(store, path.Join(of.Namespace, of.Name), keys), id}, err
+}
+
+// findStore reads a TalosCluster, and opens the store of its provider config. Before a rebuild, there is only the default provider config.
+func (c *Call) findStore(ctx context.Context, of *v1alpha1.TalosCluster) (snapshotstore.Store, error) {
+	kube, err := c.open()
 	if err != nil {
 		return nil, err
 	}
-	store, err := openStore(from)
-	if !strings.Contains(cluster, "/") {
-		cluster = path.Join(ns, cluster)
+	if err := kube.Get(ctx, client.ObjectKeyFromObject(of), of); client.IgnoreNotFound(err) != nil {
+		return nil, wrapForbidden(err, "get", cluster, of.Namespace)
 	}
-	return snapshotstore.NewRepository(store, cluster, keys), err
+	store, settings, err := c.connector(kube).SnapshotStore(ctx, of)
+	if err != nil || settings.Directory == "" {
+		return store, err
+	}
+	if _, err := os.Stat(filepath.Join(settings.Directory, of.Namespace, of.Name)); err != nil {
+		return nil, fmt.Errorf("the store is the directory %s of the provider's pod, and this machine does not have it", settings.Directory)
+	}
+	return store, nil
+}
+
+// snapshotKeys returns the keys in the files of the flags, and the cluster ID. Without --secrets, it uses the PKI of an existing cluster.
+func (c *Call) snapshotKeys(ctx context.Context, f snapshotFlags, of *v1alpha1.TalosCluster) (snapshotstore.Keys, string, error) {
+	identities, err := readIdentities(f.identity)
+	if err != nil {
+		return snapshotstore.Keys{}, "", err
+	}
+	keys, err := snapshotstore.ParseKeys(nil, string(identities))
+	var bundle *machineconfig.Bundle
+	switch id := meta.GetExternalName(of); {
+	case err != nil:
+	case f.secrets != "":
+		bundle, err = readBundle(f.secrets, f.identity)
+	case id != "" && f.file != "":
+		bundle, _, err = c.connector(c.kube).PKI(ctx, of)
+	default:
+		return keys, id, nil
+	}
+	if err != nil {
+		return keys, "", err
+	}
+	keys, err = keys.WithBundle(bundle)
+	return keys, bundle.ClusterID(), err
 }
 
 func openStore(from string) (snapshotstore.Store, error) {
-	switch {
-	case from == "":
-		return nil, errors.New("specify the snapshot store with --from")
-	case strings.Contains(from, "://"):
+	if strings.Contains(from, "://") {
 		return openBucket(from)
 	}
 	if _, err := os.Stat(from); err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 	"github.com/maesh/provider-ichor/internal/spec"
 )
@@ -84,13 +85,31 @@ func (c *Call) planUpgrade(ctx context.Context, name string, to v1alpha1.Cluster
 	}
 	p, err := c.evaluateOperation(ctx, op)
 	rollout := d.Cluster.Spec.ForProvider.Rollout
-	p.Steps = upgradeSteps(to.Talos != "", rollout.SyncUserManifests)
+	p.Steps = slices.Insert(upgradeSteps(to.Talos != "", rollout.SyncUserManifests), 2, c.snapshotStep(ctx, after))
 	if opens, _ := spec.NextWindow(rollout.Windows, c.Clock.Now()); opens.After(c.Clock.Now()) && p.Verdict == v1alpha1.PlanReady {
 		p.Verdict, p.Reason = v1alpha1.PlanBlocked, reasons.OutsideWindow
 		p.Message = "Upgrades start only within rollout.windows. The next window opens at " + opens.UTC().Format(time.RFC3339)
 		p.WayOut = "You can change the version now. The upgrade then starts automatically in that window"
 	}
 	return p, err
+}
+
+// snapshotStep predicts whether the provider takes an etcd snapshot before it upgrades a cluster to the versions in its spec.
+func (c *Call) snapshotStep(ctx context.Context, of *v1alpha1.TalosCluster) string {
+	to, running := of.DesiredVersions(), of.Status.AtProvider.Versions
+	isIrreversible := slices.ContainsFunc(running.Talos, func(v string) bool { return compat.ChangesEtcd(v, to.Talos) }) ||
+		slices.ContainsFunc(running.Kubernetes, func(v string) bool { return compat.Minor(v) != compat.Minor(to.Kubernetes) })
+	stopsEtcd := of.Spec.ForProvider.ControlPlane.Count == 1 &&
+		slices.ContainsFunc(running.Talos, func(v string) bool { return v != to.Talos })
+	switch config, err := providerConfigOf(ctx, c.kube, of); {
+	case !isIrreversible && !stopsEtcd:
+		return "take no etcd snapshot, because this upgrade is reversible"
+	case err != nil:
+		return "take an etcd snapshot only if the provider config has a snapshot store, which cannot be checked"
+	case !config.Snapshots.Exists():
+		return "take no etcd snapshot, because the provider config has no snapshot store; a failure can lose all data"
+	}
+	return "take an etcd snapshot, unless the latest one is less than an hour old"
 }
 
 // followsUpgrade reports whether a machine takes part in an upgrade that starts now.

@@ -72,7 +72,7 @@ var (
 	snapshotTaken = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace,
 		Name:      "etcd_snapshot_timestamp_seconds",
-		Help: "Unix time of the latest etcd snapshot of a cluster with a snapshot schedule, or of the cluster's creation if it has no " +
+		Help: "Unix time of the latest etcd snapshot of a cluster with a snapshot store, or of the cluster's creation if it has no " +
 			"snapshot.",
 	}, []string{"namespace", "cluster"})
 
@@ -81,6 +81,12 @@ var (
 		Name:      "etcd_snapshot_due_timestamp_seconds",
 		Help:      "Unix time at which the next scheduled etcd snapshot is due, counted from the latest snapshot.",
 	}, []string{"namespace", "cluster"})
+
+	backedUp = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace,
+		Name:      "backed_up",
+		Help:      "1 while the condition BackedUp of a cluster is true, otherwise 0. The reason label is the reason of that condition.",
+	}, []string{"namespace", "cluster", "reason"})
 
 	credentialsExpiry = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace,
@@ -109,7 +115,7 @@ func Register(r prometheus.Registerer, reasons ...string) error {
 	}
 	for _, c := range []prometheus.Collector{
 		removals, refusals, bootstraps, lockHeld, voters, rollout, rolloutSince, credentialsExpiry, snapshotTaken, snapshotDue, observed,
-		etcdUnreachable, etcdSplit, &overdueReconciles,
+		etcdUnreachable, etcdSplit, backedUp, &overdueReconciles,
 	} {
 		if err := r.Register(c); err != nil {
 			return fmt.Errorf("cannot register a metric: %w", err)
@@ -192,6 +198,12 @@ func Snapshot(ns, cluster string, taken, due time.Time) {
 	snapshotDue.WithLabelValues(ns, cluster).Set(float64(due.Unix()))
 }
 
+// BackedUp records the status and the reason of the condition BackedUp.
+func BackedUp(ns, cluster string, isTrue bool, reason string) {
+	backedUp.DeletePartialMatch(labels(ns, cluster))
+	backedUp.WithLabelValues(ns, cluster, reason).Set(boolValue(isTrue))
+}
+
 // Watches records the number of watched machines, and of machines that are polled because they cannot be watched.
 func Watches(watched, polled int) {
 	observed.WithLabelValues("watch").Set(float64(watched))
@@ -222,7 +234,7 @@ func (d *overdueCollector) Collect(to chan<- prometheus.Metric) {
 // Forget everything about a cluster that is gone.
 func Forget(ns, cluster string) {
 	for _, v := range []*prometheus.GaugeVec{
-		lockHeld, voters, etcdUnreachable, etcdSplit, rollout, rolloutSince, credentialsExpiry, snapshotTaken, snapshotDue,
+		lockHeld, voters, etcdUnreachable, etcdSplit, rollout, rolloutSince, credentialsExpiry, snapshotTaken, snapshotDue, backedUp,
 	} {
 		v.DeletePartialMatch(labels(ns, cluster))
 	}

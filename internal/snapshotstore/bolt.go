@@ -73,29 +73,36 @@ func readMeta(file io.ReaderAt, at uint64) *boltFile {
 	if _, err := file.ReadAt(m, int64(at)+pageHeaderSize); err != nil {
 		return nil
 	}
-	sum := fnv.New64a()
-	_, _ = sum.Write(m[:56]) // A hash never fails.
 	size := uint64(le.Uint32(m[8:]))
-	if le.Uint32(m) != boltMagic || le.Uint32(m[4:]) != boltVersion || le.Uint64(m[56:]) != sum.Sum64() ||
+	if le.Uint32(m) != boltMagic || le.Uint32(m[4:]) != boltVersion || le.Uint64(m[56:]) != metaChecksum(m) ||
 		size < minPageSize || size > maxPageSize {
 		return nil
 	}
 	return &boltFile{file: file, pageSize: size, root: le.Uint64(m[16:]), pages: le.Uint64(m[40:]), txID: le.Uint64(m[48:])}
 }
 
+func metaChecksum(m []byte) uint64 {
+	sum := fnv.New64a()
+	_, _ = sum.Write(m[:56]) // A hash never fails.
+	return sum.Sum64()
+}
+
 // forEach visits all entries of all top-level buckets in order. etcd does not nest buckets.
 func (b *boltFile) forEach(visit func(bucket string, e entry) error) error {
 	return b.walk(b.root, 0, inOrder(func(bucket entry) error {
-		if !bucket.isBucket || len(bucket.value) < bucketHeaderSize {
-			return errors.New("its root has an entry that is not a bucket")
-		}
 		name := string(bucket.key)
-		each := inOrder(func(e entry) error { return visit(name, e) })
-		if root := le.Uint64(bucket.value); root != 0 {
-			return b.walk(root, 0, each)
-		}
-		return walkLeaf(bucket.value[bucketHeaderSize:], each) // A small bucket is stored inline.
+		return b.walkBucket(bucket, func(e entry) error { return visit(name, e) })
 	}))
+}
+
+func (b *boltFile) walkBucket(bucket entry, visit func(entry) error) error {
+	if !bucket.isBucket || len(bucket.value) < bucketHeaderSize {
+		return errors.New("its root has an entry that is not a bucket")
+	}
+	if root := le.Uint64(bucket.value); root != 0 {
+		return b.walk(root, 0, inOrder(visit))
+	}
+	return walkLeaf(bucket.value[bucketHeaderSize:], inOrder(visit)) // A small bucket is stored inline.
 }
 
 // inOrder wraps visit and rejects keys that do not ascend.

@@ -173,7 +173,11 @@ func TestSnapshotsUnderALiteralPrefixStayUsable(t *testing.T) {
 	service, data := newMockS3(), kit.EtcdSnapshot("data")
 	keeper := NewRepository(serveBucket(t, service, BucketOptions{Prefix: "/site"}), "prod", Keys{})
 	for i, name := range []string{"old", "new"} {
-		if _, err := keeper.Take(t.Context(), Snapshot{Name: name, TakenAt: time.Unix(int64(i), 0), Rotates: true}, sends(data)); err != nil {
+		if _, err := keeper.Take(
+			t.Context(),
+			Snapshot{Name: name, TakenAt: time.Unix(int64(i), 0), Revision: 1, Rotates: true},
+			sends(data),
+		); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -182,10 +186,13 @@ func TestSnapshotsUnderALiteralPrefixStayUsable(t *testing.T) {
 		delete(service.objects, key)
 	}
 	all, err := keeper.List(t.Context())
-	if err != nil || len(all) != 2 {
+	if err != nil || len(all.Snapshots) != 2 {
 		t.Fatalf("List() = %v, %v", all, err)
 	}
-	if err := errors.Join(keeper.Read(t.Context(), all[1], io.Discard), keeper.Prune(t.Context(), 1)); err != nil {
+	if err := errors.Join(
+		keeper.Read(t.Context(), all.Snapshots[1], io.Discard),
+		keeper.Prune(t.Context(), all, all.Snapshots[0], 1),
+	); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff([]string{"site/prod/new.db", "site/prod/new.json"}, slices.Sorted(maps.Keys(service.objects))); diff != "" {

@@ -1,6 +1,7 @@
 package snapshotstore
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -9,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -32,7 +32,10 @@ type Database struct {
 	// Damage describes why etcd cannot be recovered from the database. It is empty if the database passed all checks.
 	Damage string
 
-	file *os.File
+	// tokenIDs identify the bootstrap tokens in the database. Their names are not encrypted.
+	tokenIDs []string
+
+	file *scratchFile
 	size int64
 	// digest covers the keys and values of an intact database, and all bytes of a damaged database.
 	digest [sha256.Size]byte
@@ -71,9 +74,9 @@ func FetchFile(ctx context.Context, read func(ctx context.Context, to io.Writer)
 
 // fetch writes a download to a temporary file and inspects it. The download returns the number of bytes that follow the database.
 func fetch(download func(to io.Writer) (int64, error)) (*Database, error) {
-	file, err := os.CreateTemp("", "etcd-")
+	file, err := newScratchFile()
 	if err != nil {
-		return nil, fmt.Errorf("cannot create a temporary file: %w", err)
+		return nil, err
 	}
 	d := &Database{file: file}
 	if err := d.load(download); err != nil {
@@ -84,19 +87,12 @@ func fetch(download func(to io.Writer) (int64, error)) (*Database, error) {
 }
 
 func (d *Database) load(download func(to io.Writer) (int64, error)) error {
-	// An unlinked file does not outlive the process.
-	if err := os.Remove(d.file.Name()); err != nil {
-		return fmt.Errorf("cannot unlink the temporary file: %w", err)
-	}
-	raw := sha256.New()
-	extra, err := download(io.MultiWriter(d.file, raw))
+	raw, file := sha256.New(), io.NewOffsetWriter(d.file, 0)
+	extra, err := download(io.MultiWriter(file, raw))
 	if err != nil {
 		return err
 	}
-	end, err := d.file.Seek(0, io.SeekCurrent)
-	if err != nil {
-		return fmt.Errorf("cannot read the temporary file: %w", err)
-	}
+	end, _ := file.Seek(0, io.SeekCurrent) // This never fails.
 	d.size = end - extra
 	err = d.inspect()
 	if local := (*fs.PathError)(nil); errors.As(err, &local) {
@@ -117,8 +113,9 @@ func (d *Database) inspect() error {
 		return err
 	}
 	content := sha256.New()
+	d.Revision = 1 // This is the revision of an empty etcd.
 	err = b.forEach(func(bucket string, e entry) error {
-		if bucket != "meta" {
+		if bucket != metaBucket {
 			_, _ = fmt.Fprintf(content, "%s %d %d ", bucket, len(e.key), len(e.value)) // A hash never fails.
 			content.Write(e.key)
 			content.Write(e.value)
@@ -135,18 +132,21 @@ func (d *Database) inspect() error {
 	return nil
 }
 
-// record extracts the revision, its time and the members. Compaction can remove the latest revision from the bucket "key".
+// record extracts the revision, its time, the tokens and the members. Compaction can remove the latest revision from the bucket "key".
 func (d *Database) record(bucket string, e entry) error {
 	switch {
 	case bucket == "key":
 		if !isMessage(e.value) {
 			return errors.New("it has a value that cannot be decoded")
 		}
-		if at := renewalOf(e.value); !at.IsZero() { // The entries are ordered by revision.
+		if at := renewalOf(e.value); at.After(d.WrittenAt) {
 			d.WrittenAt = at
 		}
+		if id, ok := bytes.CutPrefix(field(e.value, entryKey), []byte("/registry/secrets/kube-system/bootstrap-token-")); ok {
+			d.tokenIDs = append(d.tokenIDs, string(id))
+		}
 		return d.recordRevision(e.key)
-	case bucket == "meta" && string(e.key) == "finishedCompactRev":
+	case bucket == metaBucket && (string(e.key) == finishedCompact || string(e.key) == scheduledCompact):
 		return d.recordRevision(e.value)
 	case bucket == "members":
 		m := Member{}
@@ -195,4 +195,4 @@ func (d *Database) WriteSnapshot(_ context.Context, to io.Writer) error {
 }
 
 // Close frees the disk space of the copy.
-func (d *Database) Close() { _ = d.file.Close() } // The content is no longer needed.
+func (d *Database) Close() { d.file.close() }

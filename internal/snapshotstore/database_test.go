@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -185,5 +186,52 @@ func TestDatabaseAge(t *testing.T) {
 		if db.Close(); !db.WrittenAt.Equal(want) {
 			t.Errorf("WrittenAt = %s, want %s", db.WrittenAt, want)
 		}
+	}
+}
+
+// TestRaise checks the changed file with the bbolt library, for each place that the bucket meta can have.
+func TestRaise(t *testing.T) {
+	compacted := put{"meta", []byte("finishedCompactRev"), revisionKey(400)}
+	for name, file := range map[string][]byte{
+		"NoBucket":     databaseFile(t),
+		"InlineBucket": databaseFile(t, compacted, put{"meta", []byte("term"), []byte("kept value")}),
+		"LargeBucket":  databaseFile(t, compacted, put{"meta", []byte("term"), append(make([]byte, 2*testPageSize), "kept value"...)}),
+	} {
+		t.Run(name, func(t *testing.T) {
+			db, err := FetchFile(t.Context(), downloads(file))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer db.Close()
+			var snapshot bytes.Buffer
+			if err := errors.Join(db.Raise(9000), db.WriteSnapshot(t.Context(), &snapshot)); err != nil || db.Raise(9000) == nil {
+				t.Fatalf("got the error %v, or the revision was raised to itself", err)
+			}
+			if got, err := kit.StartRevision(snapshot.Bytes()); got != 9000 || err != nil {
+				t.Errorf("etcd starts at revision %d, with the error %v", got, err)
+			}
+			raised, err := FetchSnapshot(t.Context(), downloads(snapshot.Bytes()))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer raised.Close()
+			if raised.digest != db.digest || raised.Revision != 9000 {
+				t.Errorf("the content has changed, or the revision is %d", raised.Revision)
+			}
+			if kept := []byte("kept value"); name != "NoBucket" && bytes.Count(snapshot.Bytes(), kept) <= bytes.Count(file, kept) {
+				t.Error("the new bucket lacks the other keys")
+			}
+		})
+	}
+}
+
+func TestTemporaryFileIsEncrypted(t *testing.T) {
+	db, err := FetchFile(t.Context(), downloads(databaseFile(t)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if onDisk, err := io.ReadAll(db.file.file); err != nil || int64(len(onDisk)) != db.size || bytes.Contains(onDisk, []byte("peerURLs")) {
+		t.Errorf("the file has %d of %d bytes, or plain text; error: %v", len(onDisk), db.size, err)
 	}
 }

@@ -5,10 +5,14 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/maesh/provider-ichor/internal/decide/restore"
 	"github.com/maesh/provider-ichor/internal/test/fuzz"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
@@ -48,7 +52,7 @@ func TestExternalSnapshots(t *testing.T) {
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Errorf("-want, +got:\n%s", diff)
 			}
-			if all, err := keeper.List(t.Context()); err != nil || len(all) > 0 {
+			if all, err := keeper.List(t.Context()); err != nil || len(all.Snapshots) > 0 {
 				t.Errorf("List() = %v, %v; an external file must not be selected by default or pruned", all, err)
 			}
 		})
@@ -68,4 +72,42 @@ func FuzzTrailer(f *testing.F) {
 			t.Errorf("check() of %d bytes = %v", len(data), err)
 		}
 	})
+}
+
+// TestInvalidDescriptions checks that a stray file hides no snapshot, and that a snapshot without its description is not passed over.
+func TestInvalidDescriptions(t *testing.T) {
+	store, at := Directory(t.TempDir()), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	keeper := NewRepository(store, "prod", keys(t))
+	older, newer := Name(at, "older"), Name(at.Add(time.Hour), "newer")
+	for i, name := range []string{older, newer} {
+		s := Snapshot{Name: name, ClusterID: "id", TakenAt: at.Add(time.Duration(i) * time.Hour), Revision: int64(i + 1)}
+		if _, err := keeper.Take(t.Context(), s, sends(kit.EtcdSnapshot(name))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	selectAfter := func(files map[string]string) (string, Listing) {
+		for name, content := range files {
+			if err := store.Put(t.Context(), "prod/"+name, strings.NewReader(content)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		l, err := keeper.List(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, _ := restore.Select(at, Candidates(l.Of("id")))
+		return c.Name, l
+	}
+	got, l := selectAfter(
+		map[string]string{"x.json": "", "y.json": "{}", ".json": "", "._" + newer + ".json": "\x00", "._" + newer + ".db.age": "\x00"},
+	)
+	if got != newer || !slices.Equal(l.Invalid, []string{"x.json", "y.json"}) {
+		t.Errorf("selected %q and skipped %q", got, l.Invalid)
+	}
+	if got, l = selectAfter(map[string]string{newer + ".json": "{"}); got != "" {
+		t.Errorf("selected %q, although a snapshot of unknown content is later", got)
+	}
+	if err := keeper.Read(t.Context(), l.Snapshots[0], io.Discard); err != nil || l.Snapshots[0].Name != newer {
+		t.Errorf("cannot read %s without its description: %v", l.Snapshots[0].Name, err)
+	}
 }

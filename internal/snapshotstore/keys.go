@@ -1,24 +1,60 @@
 package snapshotstore
 
 import (
+	"crypto/ed25519"
+	"crypto/hkdf"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
-	"strings"
+	"slices"
 
 	"filippo.io/age"
+	"filippo.io/age/agessh"
+
+	"github.com/maesh/provider-ichor/internal/agefile"
 )
 
-// These errors report that a snapshot cannot be decrypted.
-var (
-	ErrNoKey    = errors.New("the ProviderConfig specifies no decryption key. Set spec.snapshots.encryption.identitySecretRef")
-	ErrWrongKey = errors.New("no key in spec.snapshots.encryption.identitySecretRef matches the snapshot")
-)
+// ErrNoKey reports that no available key decrypts a snapshot.
+var ErrNoKey = errors.New("neither the PKI of the cluster nor an age identity matches its key")
 
 // Keys holds the age keys that encrypt and decrypt snapshots. The zero value disables encryption.
 type Keys struct {
 	recipients []age.Recipient
 	identities []age.Identity
+	// tokenID identifies the bootstrap token of the cluster, or is empty.
+	tokenID string
+}
+
+// A Bundle is the secrets bundle of a cluster. *machineconfig.Bundle implements it.
+type Bundle interface {
+	// EncryptionSecret returns a secret that only control planes have, and that a CA rotation does not change.
+	EncryptionSecret() string
+	BootstrapTokenID() string
+}
+
+// keyPurpose is part of the stored format: a different value derives a different key.
+const keyPurpose = "ichor.maesh.dev/snapshot-key/v1"
+
+// WithBundle adds the key that is derived from a secrets bundle. A restore needs the bundle anyway, so there is no other key to lose.
+func (k Keys) WithBundle(b Bundle) (Keys, error) {
+	seed, err := hkdf.Key(sha256.New, []byte(b.EncryptionSecret()), nil, keyPurpose, ed25519.SeedSize)
+	if err != nil {
+		return k, fmt.Errorf("cannot derive the snapshot key: %w", err)
+	}
+	identity, err := agessh.NewEd25519Identity(ed25519.NewKeyFromSeed(seed)) // age has no constructor for a native key from bytes.
+	if err != nil {
+		return k, fmt.Errorf("cannot derive the snapshot key: %w", err)
+	}
+	k.identities, k.recipients = append(slices.Clip(k.identities), identity), append(slices.Clip(k.recipients), identity.Recipient())
+	k.tokenID = b.BootstrapTokenID()
+	return k, nil
+}
+
+// WithoutEncryption returns keys that still decrypt snapshots, but store new ones in plain text.
+func (k Keys) WithoutEncryption() Keys {
+	k.recipients = nil
+	return k
 }
 
 // ParseKeys parses the age recipients for encryption and an optional age identity file for decryption.
@@ -31,14 +67,9 @@ func ParseKeys(recipients []string, identities string) (Keys, error) {
 		}
 		k.recipients = append(k.recipients, recipient)
 	}
-	if identities == "" {
-		return k, nil
-	}
 	var err error
-	if k.identities, err = age.ParseIdentities(strings.NewReader(identities)); err != nil {
-		return k, errors.New("cannot parse the age identity file") // The cause may quote a private key.
-	}
-	return k, nil
+	k.identities, err = agefile.ParseIdentities([]byte(identities))
+	return k, err
 }
 
 func (k Keys) hasRecipients() bool { return len(k.recipients) > 0 }
@@ -71,7 +102,7 @@ func (k Keys) decrypt(f io.Reader, encrypted bool) (io.Reader, error) {
 	case err == nil:
 		return plain, nil
 	case isType[*age.NoIdentityMatchError](err):
-		return nil, ErrWrongKey
+		return nil, ErrNoKey
 	}
 	return nil, errors.New("the age header is invalid") // The cause may quote the file.
 }

@@ -10,10 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"path"
-	"slices"
-	"strings"
 	"time"
 )
 
@@ -39,10 +36,14 @@ type Snapshot struct {
 	WrittenAt time.Time `json:"writtenAt,omitzero"`
 	// Machine is the machine whose etcd member provided the snapshot.
 	Machine string `json:"machine"`
-	// Revision is a lower bound of the etcd revision in the snapshot. It is zero if unknown.
+	// Revision is the etcd revision of the data. It is zero if unknown.
 	Revision int64 `json:"revision,omitempty"`
-	// IsInspected is true for a regular snapshot whose revision and age were read from its data, and not from the Kubernetes API.
+	// IsInspected is true if the revision and the age were read from the data. Earlier releases read them from the Kubernetes API.
 	IsInspected bool `json:"inspected,omitempty"`
+	// Serving is true if the source member belonged to the only etcd cluster with quorum.
+	Serving bool `json:"serving,omitempty"`
+	// RestoredFrom is set in the first snapshot of a history. It names the snapshot that a restore has raised the revision of.
+	RestoredFrom string `json:"restoredFrom,omitempty"`
 	// Size is the unencrypted size in bytes. SHA256 is the checksum of the database.
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
@@ -52,10 +53,13 @@ type Snapshot struct {
 	Encrypted bool `json:"encrypted,omitempty"`
 	// Rotates is true if the snapshot may be pruned when enough newer snapshots exist.
 	Rotates bool `json:"rotates,omitempty"`
+	// Series is the group of rotating snapshots that share one retention count.
+	Series Series `json:"series,omitempty"`
 	// Copy is set if a restore saved the snapshot before it wiped the machine.
 	Copy Copy `json:"copy,omitzero"`
-	// External is true for a file from talosctl that a user has put into the store. Only its name and encryption are known.
-	External bool `json:"-"`
+	// File names the data of a snapshot that has no readable description, such as a file from talosctl that a user has put into the store.
+	// Its cluster, revision and checksum are unknown.
+	File string `json:"-"`
 }
 
 // A Copy describes etcd data that a restore saved before it wiped a machine.
@@ -95,14 +99,11 @@ const (
 	// incomplete upload of the provider cannot be mistaken for one.
 	externalSuffix          = ".snapshot"
 	externalEncryptedSuffix = ".snapshot.age"
-
-	// maxDescription is about ten times the size of a description. A listing holds all descriptions in memory.
-	maxDescription = 8 << 10
 )
 
 func (k *Repository) file(s Snapshot) string {
-	if s.External {
-		return path.Join(k.folder, s.Name)
+	if s.File != "" {
+		return path.Join(k.folder, s.File)
 	}
 	if s.Encrypted {
 		return path.Join(k.folder, s.Name+encryptedSuffix)
@@ -159,110 +160,49 @@ func (k *Repository) put(ctx context.Context, name string, write func(ctx contex
 	return uploaded.n, err
 }
 
-// Get returns the description of a snapshot, or of an external file with this name. If there is neither, the error is fs.ErrNotExist.
-func (k *Repository) Get(ctx context.Context, name string) (Snapshot, error) {
-	s, err := k.readDescription(ctx, name)
-	encrypted := strings.HasSuffix(name, externalEncryptedSuffix)
-	if !errors.Is(err, fs.ErrNotExist) || (!encrypted && !strings.HasSuffix(name, externalSuffix)) {
-		return s, err
-	}
-	s = Snapshot{Name: name, External: true, Encrypted: encrypted}
-	if _, err := k.store.Size(ctx, k.file(s)); err != nil {
-		return Snapshot{}, fmt.Errorf("cannot find snapshot %q: %w", name, err)
-	}
-	return s, nil
+// Save stores a database as the snapshot s, with the revision and the age of its data.
+func (k *Repository) Save(ctx context.Context, s Snapshot, db *Database) (Snapshot, error) {
+	s.Revision, s.WrittenAt, s.IsInspected = db.Revision, db.WrittenAt, true
+	return k.Take(ctx, s, db.WriteSnapshot)
 }
 
-func (k *Repository) readDescription(ctx context.Context, name string) (Snapshot, error) {
-	s := Snapshot{}
-	if name == "" || name != path.Base(name) {
-		return s, fmt.Errorf("%q is not a valid snapshot name", name)
-	}
-	f, err := k.store.Get(ctx, path.Join(k.folder, name+descriptionSuffix))
+// open returns the decrypted content of a snapshot, and the file to close.
+func (k *Repository) open(ctx context.Context, s Snapshot) (io.Reader, io.Closer, error) {
+	f, err := k.store.Get(ctx, k.file(s))
 	if err != nil {
-		return s, fmt.Errorf("cannot find snapshot %q: %w", name, err)
+		return nil, nil, fmt.Errorf("cannot get snapshot %q: %w", s.Name, err)
 	}
-	defer func() { _ = f.Close() }() // The file is read-only.
-	data, err := io.ReadAll(io.LimitReader(f, maxDescription))
-	if err == nil && json.Unmarshal(data, &s) != nil { // The cause may quote the response.
-		err = fmt.Errorf("the file is invalid or larger than %d KiB", maxDescription>>10)
-	}
+	plain, err := k.keys.decrypt(f, s.Encrypted)
 	if err != nil {
-		return Snapshot{}, fmt.Errorf("cannot read the description of snapshot %q: %w", name, err)
+		_ = f.Close() // The file is read-only.
+		return nil, nil, fmt.Errorf("cannot decrypt snapshot %q: %w", s.Name, err)
 	}
-	s.Name = name
-	return s, nil
+	return plain, f, nil
 }
 
-// List returns all snapshots of the cluster, newest first.
-func (k *Repository) List(ctx context.Context) ([]Snapshot, error) { return k.list(ctx, "") }
-
-// Copies returns the copies that one restore has saved, newest first.
-func (k *Repository) Copies(ctx context.Context, savedBy string) ([]Snapshot, error) {
-	all, err := k.list(ctx, savedBy)
-	return slices.DeleteFunc(all, func(s Snapshot) bool { return s.Copy.SavedBy != savedBy }), err
-}
-
-func (k *Repository) list(ctx context.Context, prefix string) ([]Snapshot, error) {
-	names, err := k.store.List(ctx, k.folder)
+// CheckKey returns an error unless the data of a snapshot exists and a key decrypts it. It reads only the start of the file.
+func (k *Repository) CheckKey(ctx context.Context, s Snapshot) error {
+	_, f, err := k.open(ctx, s)
 	if err != nil {
-		return nil, fmt.Errorf("cannot list the snapshots: %w", err)
+		return err
 	}
-	var all []Snapshot
-	for _, n := range names {
-		name, ok := strings.CutSuffix(path.Base(n), descriptionSuffix)
-		if !ok || !strings.HasPrefix(name, prefix) {
-			continue
-		}
-		s, err := k.readDescription(ctx, name)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue // The snapshot was deleted after the listing.
-		}
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, s)
-	}
-	slices.SortFunc(all, func(a, b Snapshot) int { return cmp.Or(b.TakenAt.Compare(a.TakenAt), cmp.Compare(a.Name, b.Name)) })
-	return all, nil
+	return f.Close()
 }
 
 // Read writes a decrypted snapshot and verifies its checksum. The output is invalid if Read returns an error, which can happen after the
 // last byte is written.
 func (k *Repository) Read(ctx context.Context, s Snapshot, to io.Writer) error {
-	f, err := k.store.Get(ctx, k.file(s))
+	open, f, err := k.open(ctx, s)
 	if err != nil {
-		return fmt.Errorf("cannot get snapshot %q: %w", s.Name, err)
+		return err
 	}
 	defer func() { _ = f.Close() }() // The file is read-only.
-	open, err := k.keys.decrypt(f, s.Encrypted)
-	if err != nil {
-		return fmt.Errorf("cannot decrypt snapshot %q: %w", s.Name, err)
-	}
 	checksum := newTrailer()
 	if _, err := io.Copy(io.MultiWriter(to, checksum), open); err != nil {
 		return fmt.Errorf("cannot read snapshot %q: %w", s.Name, err)
 	}
-	if err := checksum.check(); err != nil || (!s.External && checksum.sum() != s.SHA256) {
+	if err := checksum.check(); err != nil || (s.File == "" && checksum.sum() != s.SHA256) {
 		return fmt.Errorf("snapshot %q is corrupt: %w", s.Name, cmp.Or(err, errors.New("the checksum differs from the recorded checksum")))
-	}
-	return nil
-}
-
-// Prune deletes the oldest rotating snapshots and retains the newest keep snapshots, or at least one. It deletes each description first,
-// so that a partially deleted snapshot is never listed.
-func (k *Repository) Prune(ctx context.Context, keep int) error {
-	all, err := k.List(ctx)
-	if err != nil {
-		return err
-	}
-	all = slices.DeleteFunc(all, func(s Snapshot) bool { return !s.Rotates })
-	for _, s := range all[min(max(keep, 1), len(all)):] {
-		for _, name := range []string{path.Join(k.folder, s.Name+descriptionSuffix), k.file(s)} {
-			if err := k.store.Delete(ctx, name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return fmt.Errorf("cannot delete snapshot %q, which exceeds the retention count of %d: %w", s.Name, keep, err)
-			}
-		}
 	}
 	return nil
 }

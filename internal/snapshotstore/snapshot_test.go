@@ -8,11 +8,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"filippo.io/age"
+	"filippo.io/age/armor"
 
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/lab/s3"
@@ -72,7 +74,7 @@ func TestRepository(t *testing.T) {
 		for kind, k := range map[string]Keys{"Plain": {}, "Encrypted": keys(t)} {
 			t.Run(name+kind, func(t *testing.T) {
 				ctx, now, keeper := t.Context(), time.Date(2126, 1, 2, 3, 4, 5, 0, time.UTC), NewRepository(store, "metal/"+kind, k)
-				if all, err := keeper.List(ctx); err != nil || len(all) != 0 {
+				if all, err := keeper.List(ctx); err != nil || len(all.Snapshots) != 0 {
 					t.Fatalf("there are snapshots before one was taken: %v, %v", all, err)
 				}
 				if _, err := keeper.Get(ctx, "first"); !errors.Is(err, fs.ErrNotExist) {
@@ -93,11 +95,12 @@ func TestRepository(t *testing.T) {
 				if err := keeper.Read(ctx, s, &got); err != nil || !bytes.Equal(got.Bytes(), data) {
 					t.Errorf("another one came back (%d bytes): %v", got.Len(), err)
 				}
-				if err := keeper.Prune(ctx, 1); err != nil {
+				l, err := keeper.List(ctx)
+				if err := errors.Join(err, keeper.Prune(ctx, l, s, 1)); err != nil {
 					t.Fatal(err)
 				}
-				if all, err := keeper.List(ctx); err != nil || len(all) != 2 || all[0].Name != "third" || all[1].Name != "by-hand" {
-					t.Errorf("after pruning there are %+v, %v", all, err)
+				if l, err = keeper.List(ctx); err != nil || !slices.Equal(names(l), []string{"third", "by-hand"}) {
+					t.Errorf("after pruning there are %q, %v", names(l), err)
 				}
 			})
 		}
@@ -170,5 +173,28 @@ func TestParseKeys(t *testing.T) {
 	}
 	if _, err := ParseKeys(nil, "AGE-SECRET-KEY-1OOPS"); err == nil || strings.Contains(err.Error(), "OOPS") {
 		t.Errorf("what is said of a secret key that cannot be read: %v", err)
+	}
+}
+
+// TestDerivedKeyIsStable fails if a change would make the stored snapshots undecryptable.
+func TestDerivedKeyIsStable(t *testing.T) {
+	const stored = `-----BEGIN AGE ENCRYPTED FILE-----
+YWdlLWVuY3J5cHRpb24ub3JnL3YxCi0+IHNzaC1lZDI1NTE5ICtlaUFKQSBiUXp2
+SUpSZ1Q2Z1BTMWh2aGE2Z2F6UStVVE0rdXJOUkorVWF4RHRkWlI4CklkcVVFaXVk
+M2xpYytSRUNIK1BseHJSbU5iY2tTV3BSYURuN3l3Tm1Lc00KLS0tIHFSNUxLN05E
+N0YxY3VFZmpROCtmalR1YnFZZldHRWRHSEVnM2VBV3BRRkkKDNErrJB1QsPuLScW
+hGFmAZ9Kr97c8fPthsUaccOlWY61sSjU
+-----END AGE ENCRYPTED FILE-----
+`
+	k, err := Keys{}.WithBundle(bundle("one"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	plain, err := k.decrypt(armor.NewReader(strings.NewReader(stored)), true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if data, err := io.ReadAll(plain); err != nil || string(data) != "data" {
+		t.Errorf("decrypted %q, %v", data, err)
 	}
 }

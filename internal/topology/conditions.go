@@ -37,13 +37,21 @@ func Conditions(in *Input, p Plan) []*fnv1.Condition {
 	if len(in.Groups) > 0 || len(p.VMs) > 0 || in.ReportsVMs {
 		all = append(all, vmsReady(in, p))
 	}
-	if c := in.Cluster.SelfManaged; c.True() {
-		all = append(all, newCondition(topology.TypeSelfManaged, fnv1.Status_STATUS_CONDITION_TRUE, c.Reason, c.Message))
-	} else if c.False() {
-		all = append(all, newCondition(topology.TypeSelfManaged, fnv1.Status_STATUS_CONDITION_FALSE, c.Reason, c.Message))
-	}
+	return slices.Concat(all, mirror(topology.TypeSelfManaged, in.Cluster.SelfManaged), mirror(topology.TypeBackedUp, in.Cluster.BackedUp))
+}
 
-	return all
+// mirror returns a condition of the TalosCluster as a condition of the topology, or nothing if the TalosCluster does not have it.
+func mirror(t string, c planner.Condition) []*fnv1.Condition {
+	status := fnv1.Status_STATUS_CONDITION_UNKNOWN
+	switch {
+	case c.Reason == "":
+		return nil
+	case c.True():
+		status = fnv1.Status_STATUS_CONDITION_TRUE
+	case c.False():
+		status = fnv1.Status_STATUS_CONDITION_FALSE
+	}
+	return []*fnv1.Condition{newCondition(t, status, c.Reason, c.Message)}
 }
 
 // invalidCondition returns the Valid condition for a topology that is not applied because of err.

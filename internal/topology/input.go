@@ -102,6 +102,7 @@ type Cluster struct {
 	// RefusesTeardown is true if the cluster runs the provider, and deleting the TalosCluster would tear it down.
 	RefusesTeardown bool
 	SelfManaged     planner.Condition
+	BackedUp        planner.Condition
 	// Orphaned is true if deleting the TalosCluster leaves the cluster running.
 	Orphaned bool
 	// Object is nil if the TalosCluster does not exist.

@@ -43,7 +43,7 @@ func TestEmptyInstallerListsAreComposed(t *testing.T) {
 // an absent one: for example, an empty restoreFrom selects the latest snapshot, and an absent one starts an empty etcd.
 func TestEmptyObjectsAreComposed(t *testing.T) {
 	// These fields are invalid if they are empty, or mean the same as when they are absent.
-	mayBeDropped := []string{"clusterSelector", "diskSelector", "network"}
+	mayBeDropped := []string{"clusterSelector", "diskSelector", "network", "snapshots"}
 	cluster, machine := &v1alpha1.TalosCluster{}, &v1alpha1.TalosMachine{}
 	for o, parameters := range map[any]any{cluster: &cluster.Spec.ForProvider, machine: &machine.Spec.ForProvider} {
 		visitOptionalObjects(reflect.ValueOf(parameters).Elem(), []string{"spec", "forProvider"}, func(path []string) {

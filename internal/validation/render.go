@@ -210,10 +210,8 @@ func (j *Validator) validateCluster(ctx context.Context, c *v1alpha1.TalosCluste
 	if err := spec.CheckExpressions(c.Spec.ForProvider.Rollout.Checks); err != nil {
 		return renderResult{err: err}
 	}
-	if s := c.Spec.ForProvider.Snapshots; s != nil {
-		if _, err := spec.NextSnapshot(*s, time.Unix(0, 0)); err != nil {
-			return renderResult{err: err}
-		}
+	if _, err := spec.NextSnapshot(c.SnapshotSchedule(), time.Unix(0, 0)); err != nil {
+		return renderResult{err: err}
 	}
 	for _, role := range []v1alpha1.MachineRole{v1alpha1.RoleControlPlane, v1alpha1.RoleWorker} {
 		v := j.validateRole(ctx, c, role)

@@ -260,13 +260,18 @@ spec:
                     - message: must be an absolute path, such as /snapshots
                       rule: self.matches('^/[^/].*$')
                   encryption:
-                    description: 'Encryption encrypts snapshots with age before they
-                      are stored. Default: no client-side encryption.'
+                    description: |-
+                      Encryption configures the age encryption of snapshots. Default: each snapshot is encrypted to a key that is derived from the PKI of
+                      its cluster.
                     properties:
+                      disabled:
+                        description: 'Disabled stores new snapshots in plain text.
+                          Encrypted snapshots stay readable. Default: false.'
+                        type: boolean
                       identitySecretRef:
                         description: |-
-                          IdentitySecretRef selects the Secret key that contains an age private key, in the format of age-keygen. It is only needed for a
-                          restore, so you can add it at that time.
+                          IdentitySecretRef selects the Secret key that contains an age private key, in the format of age-keygen. It is only needed to
+                          restore a snapshot that the PKI cannot decrypt, such as an encrypted file from talosctl.
                         properties:
                           key:
                             description: The key to select.
@@ -283,9 +288,9 @@ spec:
                         - namespace
                         type: object
                       recipients:
-                        description: Recipients lists age public keys, which start
-                          with age1. The private key of any recipient can decrypt
-                          a snapshot. Required.
+                        description: |-
+                          Recipients lists age public keys, which start with age1. Each private key can decrypt a snapshot, in addition to the PKI of the
+                          cluster. Default: none.
                         items:
                           maxLength: 128
                           type: string
@@ -296,9 +301,10 @@ spec:
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: set
-                    required:
-                    - recipients
                     type: object
+                    x-kubernetes-validations:
+                    - message: recipients cannot be set while disabled is true
+                      rule: '!has(self.disabled) || !self.disabled || !has(self.recipients)'
                   s3:
                     description: S3 stores snapshots in an S3-compatible bucket. Mutually
                       exclusive with directory.

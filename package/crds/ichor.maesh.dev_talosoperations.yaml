@@ -207,8 +207,9 @@ spec:
                 properties:
                   keep:
                     description: |-
-                      Keep is the number of snapshots to retain, from 1 to 1000. It counts only snapshots of this cluster that were taken with keep set.
-                      Older ones are deleted after this snapshot is stored. Default: this snapshot is retained until you delete it.
+                      Keep is the number of snapshots to retain, from 1 to 1000. It counts only snapshots of this cluster that were requested with keep
+                      set, and not the automatic ones. Older ones are deleted after this snapshot is stored. Default: this snapshot is retained until you
+                      delete it.
                     type: integer
                     x-kubernetes-validations:
                     - message: must be a number from 1 to 1000
@@ -491,9 +492,8 @@ spec:
                     description: Name is the name of the snapshot in the store.
                     type: string
                   revision:
-                    description: |-
-                      Revision is a lower bound for the etcd revision of the snapshot. It is unset if the revision could not be read from the Kubernetes
-                      API.
+                    description: Revision is the etcd revision of the data in the
+                      snapshot.
                     format: int64
                     type: integer
                   sha256:

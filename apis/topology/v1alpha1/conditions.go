@@ -17,6 +17,8 @@ const (
 	// TypeVMsReady reports whether every VM from a TalosMachineClass exists, is running and matches its template. Only a topology that
 	// uses a class has this condition. status.vms has the state of each VM.
 	TypeVMsReady = "VMsReady"
+	// TypeBackedUp mirrors the condition of the composed TalosCluster.
+	TypeBackedUp = "BackedUp"
 	// TypeSelfManaged mirrors the condition of the composed TalosCluster, if that has one.
 	TypeSelfManaged = "SelfManaged"
 	// TypeClaimObserved reports whether the other conditions describe the spec of the claim. Only a claim and its composite have this

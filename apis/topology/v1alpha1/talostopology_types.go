@@ -94,6 +94,12 @@ type TalosTopologySpec struct {
 	// +structType=atomic
 	RestoreFrom *v1alpha1.SnapshotReference `json:"restoreFrom,omitempty"`
 
+	// SkipRestoreOf confirms that etcd starts empty although the store has snapshots of this cluster ID. Set it to the name of the latest
+	// snapshot, which the condition ClusterReady shows. It does not cover later snapshots. Default: such a cluster is not bootstrapped.
+	// +optional
+	// +kubebuilder:validation:MaxLength=512
+	SkipRestoreOf string `json:"skipRestoreOf,omitempty"`
+
 	// Credentials lists additional client credentials with limited rights. The provider publishes each entry in its own Secret and renews
 	// it like the connection Secret. Removing an entry deletes its Secret, but does not revoke copies. Default: none.
 	// +optional
@@ -102,7 +108,8 @@ type TalosTopologySpec struct {
 	// +kubebuilder:validation:MaxItems=8
 	Credentials []v1alpha1.LimitedCredentials `json:"credentials,omitempty"`
 
-	// Snapshots schedules etcd snapshots. The provider config specifies where they are stored. Default: no scheduled snapshots.
+	// Snapshots schedules etcd snapshots. The provider config specifies where they are stored. Default: every six hours, if the provider
+	// config has a snapshot store.
 	// +optional
 	Snapshots *v1alpha1.SnapshotSchedule `json:"snapshots,omitempty"`
 

@@ -11,6 +11,10 @@ import (
 	"os"
 	"time"
 
+	apis "github.com/crossplane-contrib/provider-kubernetes/apis/namespaced"
+	provider "github.com/crossplane-contrib/provider-kubernetes/internal/controller"
+	controllers "github.com/crossplane-contrib/provider-kubernetes/internal/controller/namespaced"
+	"github.com/crossplane-contrib/provider-kubernetes/internal/features"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/controller"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/feature"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/gate"
@@ -25,11 +29,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log/zap"
 	metrics "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 	"sigs.k8s.io/controller-runtime/pkg/webhook"
-
-	apis "github.com/crossplane-contrib/provider-kubernetes/apis/namespaced"
-	provider "github.com/crossplane-contrib/provider-kubernetes/internal/controller"
-	controllers "github.com/crossplane-contrib/provider-kubernetes/internal/controller/namespaced"
-	"github.com/crossplane-contrib/provider-kubernetes/internal/features"
 )
 
 func main() {

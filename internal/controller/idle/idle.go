@@ -97,15 +97,12 @@ func (p *Poller) Wake(key types.NamespacedName) {
 
 type markKey struct{}
 
-type mark struct {
-	probe Probe
-	until time.Time
-}
+type mark struct{ probe Probe }
 
-// Mark declares that the current reconcile has found its cluster idle. until is when the cluster needs a reconcile regardless, or zero.
-func Mark(ctx context.Context, probe Probe, until time.Time) {
+// Mark declares that the current reconcile has found its cluster idle.
+func Mark(ctx context.Context, probe Probe) {
 	if m, ok := ctx.Value(markKey{}).(*mark); ok {
-		*m = mark{probe: probe, until: until}
+		*m = mark{probe: probe}
 	}
 }
 
@@ -118,10 +115,7 @@ func (p *Poller) Wrap(inner reconcile.Reconciler) reconcile.Reconciler {
 			m.probe = nil
 		}
 		if p.record(req.NamespacedName, m.probe) {
-			now := p.clock.Now()
-			if result.RequeueAfter = UntilSlot(req.NamespacedName, 0, Factor*p.poll, now); !m.until.IsZero() {
-				result.RequeueAfter = min(result.RequeueAfter, max(m.until.Sub(now), time.Second))
-			}
+			result.RequeueAfter = UntilSlot(req.NamespacedName, 0, Factor*p.poll, p.clock.Now())
 		}
 		return result, err
 	})

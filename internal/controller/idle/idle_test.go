@@ -38,7 +38,7 @@ func start(t *testing.T) *controllers {
 
 func (c *controllers) reconcile(t *testing.T, key types.NamespacedName, m mark, after time.Duration, err error) time.Duration {
 	result, _ := c.poller.Wrap(reconcile.Func(func(ctx context.Context, _ reconcile.Request) (reconcile.Result, error) {
-		Mark(ctx, m.probe, m.until)
+		Mark(ctx, m.probe)
 		return reconcile.Result{RequeueAfter: after}, err
 	})).Reconcile(t.Context(), reconcile.Request{NamespacedName: key})
 	return result.RequeueAfter
@@ -87,10 +87,6 @@ func TestEarlierReconcilesAreKept(t *testing.T) {
 		}
 		if c.reconcile(t, prod, m, poll, errors.New("cannot write the status")); c.poller.Covers(prod) {
 			t.Error("a cluster is idle after a failed reconcile")
-		}
-		m.until = time.Now().Add(2 * time.Second)
-		if after := c.reconcile(t, prod, m, poll, nil); after != 2*time.Second {
-			t.Errorf("a snapshot that is due in 2s starts after %s", after)
 		}
 	})
 }

@@ -17,8 +17,10 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/bootstrap"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
@@ -54,6 +56,42 @@ func (e *external) readiness(f facts.Cluster, h etcdHealth, d step.Decision) xpv
 		return conditions.New(xpv2.TypeReady, corev1.ConditionFalse, xpv2.ConditionReason(d.Refusal.Reason), d.Refusal.Error())
 	}
 	return no("Cannot determine whether the cluster needs a bootstrap")
+}
+
+// nextBootstrap returns the next bootstrap decision. Before it allows an empty etcd, it checks the store for snapshots of the cluster ID.
+// A PKI that was generated for this object cannot have any before its first snapshot.
+func (e *external) nextBootstrap(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster, p *pki) step.Decision {
+	d := bootstrap.Next(f)
+	_, isDue := d.(step.Act)
+	isNewPKI := c.Spec.ForProvider.SecretsRef == nil && p.secret.GetAnnotations()[v1alpha1.AnnotationClusterUID] == string(c.GetUID()) &&
+		c.GetAnnotations()[v1alpha1.AnnotationSnapshot] == ""
+	if !isDue || isNewPKI || c.Spec.ForProvider.RestoreFrom != nil {
+		return d
+	}
+	latest, err := e.latestSnapshot(ctx, c, p.bundle.ClusterID())
+	if err != nil {
+		return step.Refuse{Refusal: guard.Refuse(reasons.BackupUnknown, "Correct spec.snapshots of the provider config",
+			"etcd is not bootstrapped, because it is unknown whether this cluster ID has snapshots: %s", err)}
+	}
+	if refusal := bootstrap.CheckEmpty(latest, c.Spec.ForProvider.SkipRestoreOf); refusal != nil {
+		return step.Refuse{Refusal: refusal}
+	}
+	return d
+}
+
+// latestSnapshot returns the name of the latest snapshot with a cluster ID. It is empty if there is no store or no such snapshot.
+func (e *external) latestSnapshot(ctx context.Context, c *v1alpha1.TalosCluster, clusterID string) (string, error) {
+	store, err := e.snapshots(ctx, c)
+	if errors.Is(err, connect.ErrNoSnapshotStore) {
+		return "", nil
+	} else if err != nil {
+		return "", err
+	}
+	l, err := store.List(ctx)
+	if all := l.Of(clusterID); len(all) > 0 {
+		return all[0].Name, nil
+	}
+	return "", err
 }
 
 // bootstrapTask returns the task that bootstraps etcd, or nil if the last survey shows no need for it. That survey may be several seconds
@@ -98,7 +136,7 @@ func (clusterWorkflow) Exempt(bool) disruption.Exemption     { return disruption
 func (w clusterWorkflow) Next(f facts.Cluster) step.Decision { return w(f) }
 
 // runStep runs one step under the lock, and releases the lock in the same reconcile.
-func (e *external) runStep(ctx context.Context, c *v1alpha1.TalosCluster, purpose string, w clusterWorkflow) (step.Outcome, error) {
+func (e *external) runStep(ctx context.Context, c *v1alpha1.TalosCluster, purpose string, w disruption.Workflow) (step.Outcome, error) {
 	work := disruption.Work{
 		Cluster: name(c), By: holderOf(c), SingleStep: true, Inputs: act.Inputs{TalosCluster: c, Clients: e.access},
 		ConnectErr: errors.New("the cluster has no credentials"),
@@ -109,7 +147,7 @@ func (e *external) runStep(ctx context.Context, c *v1alpha1.TalosCluster, purpos
 
 // bootstrap records the machine in one reconcile and sends Bootstrap in the next. Only a later survey shows whether it succeeded.
 func (e *external) bootstrap(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-	o, err := e.runStep(ctx, c, purposeBootstrap, bootstrap.Next)
+	o, err := e.runStep(ctx, c, purposeBootstrap, clusterWorkflow(bootstrap.Next))
 	switch {
 	case o.Result == step.Acted, o.Reason == reasons.OutcomeUnknown, errors.Is(err, act.ErrBootNotRecorded):
 		e.reportBootstrap(c, o)

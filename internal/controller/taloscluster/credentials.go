@@ -251,9 +251,9 @@ func (e *external) getPublishedCredentials(
 }
 
 // issueCredentials issues a new kubeconfig and talosconfig. Earlier credentials are not revoked and stay valid until they expire.
-func (e *external) issueCredentials(c *v1alpha1.TalosCluster, p *pki, w desiredCredentials) (managed.ConnectionDetails, error) {
+func issueCredentials(c *v1alpha1.TalosCluster, p *pki, w desiredCredentials, now time.Time) (managed.ConnectionDetails, error) {
 	details := managed.ConnectionDetails{}
-	kubeconfig, talosconfig, err := issueConfigs(c.GetName(), p.bundle, w, e.clock.Now())
+	kubeconfig, talosconfig, err := issueConfigs(c.GetName(), p.bundle, w, now)
 	if err != nil {
 		return nil, err
 	}

@@ -7,22 +7,14 @@ import (
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	corev1 "k8s.io/api/core/v1"
-	testclock "k8s.io/utils/clock/testing"
-
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // issued returns what a cluster with the given bundle publishes at a time, and what it wants to be published.
 func issued(t *testing.T, i int, at time.Time) (managed.ConnectionDetails, desiredCredentials) {
 	t.Helper()
-	data, _ := bundle(t, i)
-	b, err := machineconfig.ParseBundle(data)
-	if err != nil {
-		t.Fatalf("ParseBundle(...): %v", err)
-	}
-	p := &pki{bundle: b}
+	p := &pki{bundle: parsedBundle(t, i)}
 	w := desiredCredentialsOf(newCluster(), controlPlanes(3), p)
-	details, err := (&external{clock: testclock.NewFakePassiveClock(at)}).issueCredentials(newCluster(), p, w)
+	details, err := issueCredentials(newCluster(), p, w, at)
 	if err != nil {
 		t.Fatalf("issue(...): %v", err)
 	}

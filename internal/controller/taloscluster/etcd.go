@@ -109,7 +109,8 @@ func splitMessage(stale []string) string {
 	}
 	return "The control planes serve two different etcd clusters, so a write can reach either one. " + which +
 		". Reset all machines with old data at the same time, so that they join the current cluster: talosctl reset --graceful=false " +
-		"--reboot --system-labels-to-wipe EPHEMERAL (and ETCD, if the machine has that volume)"
+		"--reboot --system-labels-to-wipe EPHEMERAL (and ETCD, if the machine has that volume). The provider does this " +
+		"automatically for the machines that the last restore has listed as lost"
 }
 
 // alarmMessage describes an active etcd alarm, or is empty. etcd rejects writes while any member has an alarm.

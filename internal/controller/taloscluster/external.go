@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
@@ -21,7 +20,6 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/controller/idle"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
-	"github.com/maesh/provider-ichor/internal/decide/bootstrap"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
@@ -49,6 +47,8 @@ type external struct {
 	clock    clock.PassiveClock
 	record   event.Recorder
 	hints    *requeue.Hints
+	// snapshots opens the snapshot store of a cluster.
+	snapshots wiring.StoreOpener
 
 	// managementCA has the PEM certificates that verify the API server of the management cluster.
 	managementCA []byte
@@ -63,9 +63,8 @@ type external struct {
 	pki       *pki
 	remaining []facts.Machine
 
-	// unwatched is the connection Secret if it lacks the cluster label. nextSnapshot is when a snapshot is due, or zero.
-	unwatched    *corev1.Secret
-	nextSnapshot time.Time
+	// unwatched is the connection Secret if it lacks the cluster label.
+	unwatched *corev1.Secret
 }
 
 var _ managed.TypedExternalClient[*v1alpha1.TalosCluster] = &external{}
@@ -101,7 +100,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	if err != nil {
 		return managed.ExternalObservation{}, err
 	}
-	h, d := healthOf(f), bootstrap.Next(f)
+	h, d := healthOf(f), e.nextBootstrap(ctx, c, f, p)
 	setObservation(c, f, h, approved, lock)
 	recordClusterMetrics(c, h, lock, e.clock.Now())
 	ready := e.readiness(f, h, d)
@@ -124,7 +123,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 		return managed.ExternalObservation{}, err
 	}
 	if e.isIdle(c, lock, began, f.TakenAt) {
-		idle.Mark(ctx, e.probeOf(name(c), f), e.nextSnapshot)
+		idle.Mark(ctx, e.probeOf(name(c), f))
 	}
 	return managed.ExternalObservation{ResourceExists: true, ResourceUpToDate: e.todo == nil}, nil
 }
@@ -138,11 +137,7 @@ func (e *external) nextTask(
 	d step.Decision,
 	lock *clusterlock.Info,
 ) (task, error) {
-	limited, err := e.limitedCredentialsTask(ctx, c, f, p)
-	if err != nil {
-		return nil, err
-	}
-	credentials, err := e.credentialsTask(ctx, c, f, p, limited)
+	credentials, err := e.credentialsTask(ctx, c, f, p)
 	if err != nil {
 		return nil, err
 	}
@@ -165,7 +160,7 @@ func (e *external) nextTask(
 	if v := upgrade.NextKubelets(f, c.GetAnnotations()[v1alpha1.AnnotationKubelets]); v != "" {
 		return e.kubeletVersionTask(v), nil
 	}
-	if lock != nil && lock.Holder.UID == c.GetUID() {
+	if lock.Of(holderOf(c)) != nil {
 		return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 			return managed.ExternalUpdate{}, e.releaseLock(ctx, c)
 		}, nil
@@ -173,24 +168,12 @@ func (e *external) nextTask(
 	if credentials != nil {
 		return credentials, nil
 	}
-	return e.backgroundTask(ctx, c, f, p, limited)
-}
-
-// backgroundTask returns the next task that no other task depends on. Those that can fail indefinitely come last.
-func (e *external) backgroundTask(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster, p *pki, limited task) (task, error) {
-	if t := e.manifestsTask(c, f); t != nil {
-		return t, nil
+	for _, t := range []task{e.firstManifestsTask(c, f), e.labelTask(), e.lostMachineTask(f)} {
+		if t != nil {
+			return t, nil
+		}
 	}
-	if t, err := e.snapshotTask(ctx, c, f); t != nil || err != nil {
-		return t, err
-	}
-	if limited != nil {
-		return limited, nil
-	}
-	if t := e.pkiErrorTask(ctx, c, p); t != nil {
-		return t, nil
-	}
-	return e.labelTask(), nil
+	return e.pkiErrorTask(ctx, c, p), nil
 }
 
 // externalNameTask sets the external name if the provider crashed after creating the PKI and before recording the name.
@@ -214,8 +197,7 @@ func (e *external) kubeletVersionTask(version string) task {
 }
 
 // credentialsTask returns a task that renews the published credentials if necessary. It always reports their expiry in the status.
-// The pending task for limited credentials runs first, because a CA rotation and a renewal request wait only for the connection Secret.
-func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster, p *pki, limited task) (task, error) {
+func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster, p *pki) (task, error) {
 	w := desiredCredentialsOf(c, f, p)
 	pub, err := e.getPublishedCredentials(ctx, c, w)
 	if err != nil {
@@ -237,18 +219,15 @@ func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster
 	}
 	if !due && requested != nil {
 		why, due = "a renewal was requested", pub.issuedAt().Before(*requested)
-		if !due && limited == nil {
-			return e.clearRenewalRequest, nil
+		if !due {
+			return e.endRenewalTask(ctx, c, p)
 		}
 	}
 	if !due {
 		return nil, nil
 	}
-	return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-		if limited != nil {
-			_, _ = limited(ctx, c) // A failure must not block the administrator's credentials. The next reconcile reports it.
-		}
-		details, err := e.issueCredentials(c, p, w)
+	return func(_ context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
+		details, err := issueCredentials(c, p, w, e.clock.Now())
 		if err != nil {
 			return managed.ExternalUpdate{}, err
 		}

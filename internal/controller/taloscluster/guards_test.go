@@ -17,10 +17,12 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -50,6 +52,9 @@ func (w *world) externalWith(kube client.Client, s survey.Reader, c survey.Cache
 		kube: kube, uncached: w.api, pkiStore: &pkiStore{kube: kube, uncached: w.api}, survey: s, cache: c, locks: locks,
 		runner: disruption.NewRunner(locks, s, c, act.New(kube, w.clock, act.NewBackground())),
 		clock:  w.clock, record: &events{}, hints: requeue.NewHints(0), access: clients{w: w},
+		snapshots: func(context.Context, *v1alpha1.TalosCluster) (*snapshotstore.Repository, error) {
+			return nil, connect.ErrNoSnapshotStore
+		},
 	}
 }
 

@@ -107,6 +107,16 @@ var bundles = sync.OnceValues(func() ([][]byte, error) {
 	return all, nil
 })
 
+func parsedBundle(t *testing.T, i int) *machineconfig.Bundle {
+	t.Helper()
+	data, _ := bundle(t, i)
+	b, err := machineconfig.ParseBundle(data)
+	if err != nil {
+		t.Fatalf("ParseBundle(...): %v", err)
+	}
+	return b
+}
+
 // bundle returns the i-th secrets bundle of two, and the cluster ID in it.
 func bundle(t *testing.T, i int) (data []byte, id string) {
 	t.Helper()

@@ -16,24 +16,21 @@ import (
 
 func TestIsIdle(t *testing.T) {
 	for name, tc := range map[string]struct {
-		untrue       xpv2.ConditionType
-		lock         *clusterlock.Info
-		todo         task
-		age          time.Duration
-		nextSnapshot time.Time
-		annotations  map[string]string
-		want         bool
+		untrue      xpv2.ConditionType
+		lock        *clusterlock.Info
+		todo        task
+		age         time.Duration
+		annotations map[string]string
+		want        bool
 	}{
-		"Healthy":         {want: true},
-		"SnapshotLater":   {nextSnapshot: testNow.Add(time.Second), want: true},
-		"SnapshotOverdue": {nextSnapshot: testNow.Add(-time.Second)},
-		"NotReady":        {untrue: xpv2.TypeReady},
-		"Degraded":        {untrue: v1alpha1.TypeEtcdHealthy},
-		"RollingOut":      {untrue: v1alpha1.TypeRolledOut},
-		"Locked":          {lock: &clusterlock.Info{}},
-		"HasTask":         {todo: (&external{}).clearRenewalRequest},
-		"RenewalPending":  {annotations: map[string]string{v1alpha1.AnnotationRenewCredentials: "2200-01-01T00:00:00Z"}},
-		"OlderFacts":      {age: time.Second},
+		"Healthy":        {want: true},
+		"NotReady":       {untrue: xpv2.TypeReady},
+		"Degraded":       {untrue: v1alpha1.TypeEtcdHealthy},
+		"RollingOut":     {untrue: v1alpha1.TypeRolledOut},
+		"Locked":         {lock: &clusterlock.Info{}},
+		"HasTask":        {todo: (&external{}).clearRenewalRequest},
+		"RenewalPending": {annotations: map[string]string{v1alpha1.AnnotationRenewCredentials: "2200-01-01T00:00:00Z"}},
+		"OlderFacts":     {age: time.Second},
 	} {
 		c := newCluster()
 		c.SetAnnotations(tc.annotations)
@@ -42,7 +39,7 @@ func TestIsIdle(t *testing.T) {
 				c.SetConditions(xpv2.Condition{Type: kind, Status: corev1.ConditionTrue})
 			}
 		}
-		e := &external{todo: tc.todo, nextSnapshot: tc.nextSnapshot}
+		e := &external{todo: tc.todo}
 		e.probeOf = func(types.NamespacedName, facts.Cluster) func(context.Context) bool { return nil }
 		if got := e.isIdle(c, tc.lock, testNow, testNow.Add(-tc.age)); got != tc.want {
 			t.Errorf("%s: got %t, want %t", name, got, tc.want)

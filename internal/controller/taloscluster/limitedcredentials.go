@@ -7,16 +7,18 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
-	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/controller/idle"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 )
@@ -38,9 +40,59 @@ func hasRights(s *corev1.Secret, l v1alpha1.LimitedCredentials, kube, talos *x50
 	return matches(keyKubeconfig, kube, l.KubernetesGroups) && matches(keyTalosconfig, talos, l.TalosRoles)
 }
 
-// limitedCredentialsTask returns a task that creates, renews or deletes Secrets with limited credentials, or nil if all are up to date. It
-// lists the Secrets in the status, from which it later finds those of removed entries.
-func (e *external) limitedCredentialsTask(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster, p *pki) (task, error) {
+// A credentialsJob publishes the limited credentials of a cluster, and reports the condition CredentialsPublished.
+type credentialsJob struct {
+	kube     client.Client
+	uncached client.Reader
+	pkiStore *pkiStore
+	clock    clock.PassiveClock
+	record   event.Recorder
+	poll     time.Duration
+}
+
+func hasLimitedCredentials(c *v1alpha1.TalosCluster) bool {
+	return len(c.Spec.ForProvider.Credentials) > 0 || len(c.Status.AtProvider.CredentialSecrets) > 0
+}
+
+func (j credentialsJob) run(ctx context.Context, c *v1alpha1.TalosCluster) (time.Duration, error) {
+	if !hasLimitedCredentials(c) || !allowsUpdates(c) {
+		return 0, nil
+	}
+	p, err := j.pkiStore.get(ctx, c)
+	if p == nil {
+		return 0, err // The Ready condition reports a missing PKI, and its return is an event.
+	}
+	names, writes, err := j.pendingWrites(ctx, c, p)
+	if err == nil {
+		c.Status.AtProvider.CredentialSecrets = names
+	}
+	for _, write := range writes {
+		err = errors.Join(err, write(ctx))
+	}
+	after := idle.Factor * j.poll
+	if requested, _ := renewalRequest(c); requested.After(j.clock.Now()) { // The TalosCluster controller reports an invalid request.
+		after = min(after, requested.Sub(j.clock.Now())+time.Second)
+	}
+	return after, reportAttempt(c, v1alpha1.TypeCredentialsPublished, j.clock, err)
+}
+
+// pendingWrites returns the names of the Secrets with limited credentials, and the writes that create, renew or delete them. The status
+// lists the names, so that the Secret of a removed entry can be found.
+func (j credentialsJob) pendingWrites(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) ([]string, []secretWrite, error) {
+	if !hasLimitedCredentials(c) {
+		return nil, nil, nil
+	}
+	machines := &v1alpha1.TalosMachineList{}
+	if err := j.kube.List(ctx, machines, client.InNamespace(c.GetNamespace()), client.UnsafeDisableDeepCopy); err != nil {
+		return nil, nil, fmt.Errorf("cannot list the control planes: %w", err)
+	}
+	w := desiredCredentialsOf(c, facts.Cluster{}, p)
+	for i := range machines.Items {
+		if m := &machines.Items[i]; m.IsApprovedControlPlane(c.GetName()) {
+			w.endpoints = append(w.endpoints, m.Spec.ForProvider.Address)
+		}
+	}
+	slices.Sort(w.endpoints)
 	desired := map[string]*v1alpha1.LimitedCredentials{}
 	for _, name := range c.Status.AtProvider.CredentialSecrets {
 		desired[name] = nil
@@ -52,32 +104,22 @@ func (e *external) limitedCredentialsTask(ctx context.Context, c *v1alpha1.Talos
 	var writes []secretWrite
 	for _, name := range slices.Sorted(maps.Keys(desired)) {
 		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: c.GetNamespace(), Name: name}}
-		if err := e.uncached.Get(ctx, client.ObjectKeyFromObject(s), s); client.IgnoreNotFound(err) != nil {
-			return nil, fmt.Errorf("cannot read Secret %q: %w", name, err)
+		if err := j.uncached.Get(ctx, client.ObjectKeyFromObject(s), s); client.IgnoreNotFound(err) != nil {
+			return nil, nil, fmt.Errorf("cannot read Secret %q: %w", name, err)
 		}
 		if desired[name] != nil || metav1.IsControlledBy(s, c) {
-			w := desiredCredentialsOf(c, f, p)
 			w.limited = desired[name]
-			names, writes = append(names, name), append(writes, e.nextWrite(c, p, s, w)...)
+			names, writes = append(names, name), append(writes, j.nextWrite(c, p, s, w)...)
 		}
 	}
-	if c.Status.AtProvider.CredentialSecrets = names; len(writes) == 0 {
-		return nil, nil
-	}
-	return func(ctx context.Context, _ *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-		var errs []error
-		for _, write := range writes {
-			errs = append(errs, write(ctx))
-		}
-		return managed.ExternalUpdate{}, errors.Join(errs...)
-	}, nil
+	return names, writes, nil
 }
 
 // nextWrite returns the write that a Secret needs, if any. s has no resource version if the Secret does not exist.
-func (e *external) nextWrite(c *v1alpha1.TalosCluster, p *pki, s *corev1.Secret, w desiredCredentials) []secretWrite {
+func (j credentialsJob) nextWrite(c *v1alpha1.TalosCluster, p *pki, s *corev1.Secret, w desiredCredentials) []secretWrite {
 	if w.limited == nil {
 		return []secretWrite{func(ctx context.Context) error {
-			return client.IgnoreNotFound(e.kube.Delete(ctx, s, client.Preconditions{UID: new(s.GetUID())}))
+			return client.IgnoreNotFound(j.kube.Delete(ctx, s, client.Preconditions{UID: new(s.GetUID())}))
 		}}
 	}
 	if s.GetResourceVersion() != "" && !metav1.IsControlledBy(s, c) {
@@ -87,24 +129,24 @@ func (e *external) nextWrite(c *v1alpha1.TalosCluster, p *pki, s *corev1.Secret,
 		}}
 	}
 	published := inspectCredentials(s, w)
-	why, due := published.needsRenewal(e.clock.Now())
-	if requested, err := e.dueRenewalRequest(c); !due && err == nil && requested != nil && published.issuedAt().Before(*requested) {
+	why, due := published.needsRenewal(j.clock.Now())
+	if requested, _ := renewalRequest(c); !due && isDue(requested, j.clock.Now()) && published.issuedAt().Before(requested) {
 		why, due = "a renewal was requested", true
 	}
 	if !due {
 		return nil
 	}
 	return []secretWrite{func(ctx context.Context) error {
-		if err := e.publishLimited(ctx, c, p, s, w); err != nil {
+		if err := j.publishLimited(ctx, c, p, s, w); err != nil {
 			return fmt.Errorf("cannot publish the credentials %q in Secret %q: %w", w.limited.Name, s.GetName(), err)
 		}
-		e.record.Event(c, event.Normal("IssuedCredentials", fmt.Sprintf("Issued the credentials %q: %s", w.limited.Name, why)))
+		j.record.Event(c, event.Normal("IssuedCredentials", fmt.Sprintf("Issued the credentials %q: %s", w.limited.Name, why)))
 		return nil
 	}}
 }
 
 // publishLimited replaces all data of the Secret, so that no key with earlier rights remains.
-func (e *external) publishLimited(
+func (j credentialsJob) publishLimited(
 	ctx context.Context,
 	c *v1alpha1.TalosCluster,
 	p *pki,
@@ -112,13 +154,13 @@ func (e *external) publishLimited(
 	w desiredCredentials,
 ) (err error) {
 	next := s.DeepCopy()
-	if next.Data, err = e.issueCredentials(c, p, w); err != nil {
+	if next.Data, err = issueCredentials(c, p, w, j.clock.Now()); err != nil {
 		return err
 	}
 	if s.GetResourceVersion() != "" {
-		return optimistic.Patch(ctx, e.kube, s, next)
+		return optimistic.Patch(ctx, j.kube, s, next)
 	}
 	next.Type, next.Labels = resource.SecretTypeConnection, map[string]string{v1alpha1.LabelCluster: c.GetName()}
 	meta.AddOwnerReference(next, meta.AsController(meta.TypedReferenceTo(c, v1alpha1.TalosClusterGroupVersionKind)))
-	return e.kube.Create(ctx, next)
+	return j.kube.Create(ctx, next)
 }

@@ -10,11 +10,12 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
 	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
 const teamSecret = "prod-team-credentials"
@@ -30,7 +31,10 @@ type limitedBench struct {
 
 func newLimitedBench(t *testing.T, objects ...client.Object) *limitedBench {
 	t.Helper()
-	b := &limitedBench{t: t, api: newAPI(t, objects...), cluster: newCluster()}
+	b := &limitedBench{t: t, api: newWorld(t, newCluster()).api, cluster: newCluster()}
+	for _, o := range objects {
+		must(t, b.api.Create(t.Context(), o))
+	}
 	b.external = &external{kube: b.api, uncached: b.api, clock: newClock(), record: &events{}}
 	b.cluster.Spec.ForProvider.Credentials = []v1alpha1.LimitedCredentials{
 		{Name: "team", KubernetesGroups: []string{"viewers", "developers"}, TalosRoles: []string{"os:reader"}},
@@ -42,31 +46,42 @@ func newLimitedBench(t *testing.T, objects ...client.Object) *limitedBench {
 func (b *limitedBench) useBundle(i int) {
 	b.t.Helper()
 	data, _ := bundle(b.t, i)
-	parsed, err := machineconfig.ParseBundle(data)
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	b.keys = &pki{bundle: parsed}
+	b.keys = &pki{bundle: parsedBundle(b.t, i)}
+	must(b.t, client.IgnoreNotFound(b.api.Delete(b.t.Context(), pkiSecret(nil))))
+	must(b.t, b.api.Create(b.t.Context(), pkiSecret(data, func(s *corev1.Secret) { s.SetFinalizers(nil) })))
 }
 
-func (b *limitedBench) pending() task {
+// facts has the addresses of the TalosMachines.
+func (b *limitedBench) facts() facts.Cluster {
+	l, f := &v1alpha1.TalosMachineList{}, controlPlanes(3)
+	must(b.t, b.api.List(b.t.Context(), l))
+	for i := range l.Items {
+		f.Machines[i].Address = l.Items[i].Spec.ForProvider.Address
+	}
+	return f
+}
+
+func (b *limitedBench) job() credentialsJob {
+	return credentialsJob{kube: b.api, uncached: b.api, pkiStore: &pkiStore{uncached: b.api}, clock: b.clock, record: b.record}
+}
+
+func (b *limitedBench) isPending() bool {
 	b.t.Helper()
-	t, err := b.limitedCredentialsTask(b.t.Context(), b.cluster, controlPlanes(3), b.keys)
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	return t
+	_, writes, err := b.job().pendingWrites(b.t.Context(), b.cluster, b.keys)
+	must(b.t, err)
+	return len(writes) > 0
 }
 
-// publish expects exactly one pending task, runs it, and returns the data of the Secret.
+// publish expects pending work, runs the job, and returns the data of the Secret.
 func (b *limitedBench) publish() map[string][]byte {
 	b.t.Helper()
-	t := b.pending()
-	if t == nil {
-		b.t.Fatal("no task is pending")
+	if !b.isPending() {
+		b.t.Fatal("no write is pending")
 	}
-	if _, err := t(b.t.Context(), b.cluster); err != nil || b.pending() != nil {
-		b.t.Fatalf("the task failed or is still pending: %v", err)
+	for range 2 { // The write causes another run.
+		if _, err := b.job().run(b.t.Context(), b.cluster); err != nil || b.isPending() {
+			b.t.Fatalf("the job failed or is still pending: %v", err)
+		}
 	}
 	return secretData(b.t, b.api, teamSecret)
 }
@@ -78,7 +93,7 @@ func TestLimitedCredentialsFollowTheSpec(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	talos, problem := inspectTalosconfig(data[keyTalosconfig], desiredCredentialsOf(b.cluster, controlPlanes(3), b.keys))
+	talos, problem := inspectTalosconfig(data[keyTalosconfig], desiredCredentialsOf(b.cluster, b.facts(), b.keys))
 	if problem != "" {
 		t.Fatal(problem)
 	}
@@ -127,10 +142,10 @@ func TestLimitedCredentialsAreRenewed(t *testing.T) {
 
 func TestLimitedCredentialsLeaveOtherSecrets(t *testing.T) {
 	b := newLimitedBench(t, secret(teamSecret, "theirs", []byte("kept")))
-	if _, err := b.pending()(t.Context(), b.cluster); err == nil || !strings.Contains(err.Error(), "belongs to another owner") {
+	if _, err := b.job().run(t.Context(), b.cluster); err == nil || !strings.Contains(err.Error(), "belongs to another owner") {
 		t.Errorf("error for a foreign Secret: %v", err)
 	}
-	admin, err := b.credentialsTask(t.Context(), b.cluster, controlPlanes(3), b.keys, b.pending())
+	admin, err := b.credentialsTask(t.Context(), b.cluster, controlPlanes(3), b.keys)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,14 +159,13 @@ func TestLimitedCredentialsLeaveOtherSecrets(t *testing.T) {
 	}
 }
 
-// TestLimitedCredentialsPrecedeTheConnectionSecret matters because a CA rotation waits only for the connection Secret.
-func TestLimitedCredentialsPrecedeTheConnectionSecret(t *testing.T) {
+func TestRenewalWaitsForLimitedCredentials(t *testing.T) {
 	b := newLimitedBench(t)
-	admin, err := b.credentialsTask(t.Context(), b.cluster, controlPlanes(3), b.keys, b.pending())
-	if err == nil {
-		_, err = admin(t.Context(), b.cluster)
-	}
-	if err != nil || b.pending() != nil {
-		t.Errorf("the limited credentials are still pending; error: %v", err)
+	for _, want := range []bool{false, true} {
+		if end, err := b.endRenewalTask(t.Context(), b.cluster, b.keys); err != nil || (end != nil) != want {
+			t.Errorf("the renewal ends: %t, want %t; error: %v", end != nil, want, err)
+		}
+		_, err := b.job().run(t.Context(), b.cluster)
+		must(t, err)
 	}
 }

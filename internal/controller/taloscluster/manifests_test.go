@@ -7,10 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -98,18 +101,22 @@ func TestManifests(t *testing.T) {
 				tc.fresh(&fresh)
 			}
 			e, a := w.external(&surveys{fresh: fresh}, cacheOf(tc.seen)), &carrier{clients: clients{w: w}, err: errors.Join(tc.err, tc.pods)}
-			e.access = a
+			j := manifestsJob{kube: w.api, cache: e.cache, locks: e.locks, runner: e.runner, clock: w.clock, record: e.record}
+			j.open = func(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Clients, error) { return a, nil }
 			c := w.cluster(t.Context())
-			if do := e.manifestsTask(c, tc.seen); do != nil {
-				if _, err := do(t.Context(), c); !errors.Is(err, tc.err) {
-					t.Errorf("\n%s\nerror: %v, want %v", tc.reason, err, tc.err)
-				}
+			c.SetConditions(xpv2.Condition{Type: v1alpha1.TypeRolledOut, Reason: reasons.UpdatingManifests})
+			_, err := j.run(t.Context(), c)
+			if do := e.firstManifestsTask(c, tc.seen); do != nil && err == nil {
+				_, err = do(t.Context(), c)
+			}
+			if !errors.Is(err, tc.err) {
+				t.Errorf("\n%s\nerror: %v, want %v", tc.reason, err, tc.err)
 			}
 			if got := w.cluster(t.Context()).GetAnnotations()[v1alpha1.AnnotationManifests]; got != tc.want || !slices.Equal(a.of, tc.of) {
 				t.Errorf("\n%s\nnoted %q, want %q; applied what %q carry, want %q", tc.reason, got, tc.want, a.of, tc.of)
 			}
-			if says := c.GetCondition(v1alpha1.TypeRolledOut).Message; tc.pods != nil && !strings.Contains(says, tc.pods.Error()) {
-				t.Errorf("RolledOut does not say what is waited for: %q", says)
+			if says := c.GetCondition(v1alpha1.TypeManifestsApplied).Message; tc.pods != nil && !strings.Contains(says, tc.pods.Error()) {
+				t.Errorf("ManifestsApplied does not name the pods: %q", says)
 			}
 			if lock, err := e.locks.Peek(t.Context(), cluster); err != nil || lock != nil {
 				t.Errorf("the lock stays: %v, %v", lock, err)

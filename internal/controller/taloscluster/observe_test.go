@@ -153,8 +153,8 @@ func TestObserve(t *testing.T) {
 			reason:  "A source that changed is told once nothing else is to be done.",
 			cluster: newCluster(named, importing("import")),
 			objs: []client.Object{
-				pkiSecret(ours, noted(v1alpha1.AnnotationInputsDigest, digest([]byte("before")))), connectionSecret(t),
-				secret("import", "secrets.yaml", ours),
+				pkiSecret(ours, noted(v1alpha1.AnnotationInputsDigest, connect.PKIDigest([]byte("before")))), connectionSecret(t),
+				secret("import", "secrets.yaml", []byte("after")),
 			},
 			exists:  true,
 			updates: "has changed since it was imported",
@@ -162,7 +162,7 @@ func TestObserve(t *testing.T) {
 		"SourceVanishedAndUnpublished": {
 			reason:  "Trouble with the source keeps no cluster from its credentials.",
 			cluster: newCluster(named, importing("import")),
-			objs:    []client.Object{pkiSecret(ours, noted(v1alpha1.AnnotationInputsDigest, digest(ours)))},
+			objs:    []client.Object{pkiSecret(ours, noted(v1alpha1.AnnotationInputsDigest, connect.PKIDigest(ours)))},
 			exists:  true,
 			issues:  true,
 		},

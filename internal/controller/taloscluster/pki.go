@@ -1,9 +1,8 @@
 package taloscluster
 
 import (
+	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"slices"
 	"strings"
@@ -163,51 +162,14 @@ func (k *pkiStore) newBundleData(ctx context.Context, c *v1alpha1.TalosCluster, 
 	if err != nil {
 		return nil, err
 	}
-	if _, err := machineconfig.ParseBundle(data); err != nil {
+	b, err := machineconfig.ParseBundle(data)
+	if err != nil {
 		return nil, fmt.Errorf("cannot import spec.forProvider.secretsRef: "+
 			"key %q of Secret %q is not a Talos secrets bundle: %w", sourceKey(c), c.Spec.ForProvider.SecretsRef.Name, err)
 	}
-	s.Annotations[v1alpha1.AnnotationInputsDigest] = digest(data)
+	s.Annotations[v1alpha1.AnnotationInputsDigest] = connect.PKIDigest(data)
+	s.Annotations[v1alpha1.AnnotationEndpoints] = withEndpoint(strings.Join(b.Endpoints(), ","), c.Spec.ForProvider.Endpoint)
 	return data, nil
-}
-
-// readSource reads the bundle to import.
-func (k *pkiStore) readSource(ctx context.Context, c *v1alpha1.TalosCluster) ([]byte, error) {
-	ref, key := c.Spec.ForProvider.SecretsRef, sourceKey(c)
-	s := &corev1.Secret{}
-	if err := k.uncached.Get(ctx, types.NamespacedName{Namespace: c.GetNamespace(), Name: ref.Name}, s); err != nil {
-		return nil, fmt.Errorf("cannot read spec.forProvider.secretsRef: Secret %q in namespace %q: %w", ref.Name, c.GetNamespace(), err)
-	}
-	data, ok := s.Data[key]
-	if !ok {
-		return nil, fmt.Errorf("cannot read spec.forProvider.secretsRef: Secret %q has no key %q", ref.Name, key)
-	}
-	return data, nil
-}
-
-// checkSource returns an error if the import source no longer matches the source that the PKI was created from. The import happens only
-// once, so such a change never modifies the PKI.
-func (k *pkiStore) checkSource(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) error {
-	imported, kept := p.secret.GetAnnotations()[v1alpha1.AnnotationInputsDigest], p.secret.GetName()
-	switch ref := c.Spec.ForProvider.SecretsRef; {
-	case ref == nil && imported == "":
-		return nil
-	case ref == nil:
-		return fmt.Errorf("spec.forProvider.secretsRef was removed, but the PKI in Secret %q was imported and remains unchanged. Set "+
-			"secretsRef again", kept)
-	case imported == "":
-		return fmt.Errorf("spec.forProvider.secretsRef (%q) was added, but the PKI in Secret %q was generated without it and remains "+
-			"unchanged. Remove secretsRef", ref.Name, kept)
-	}
-	data, err := k.readSource(ctx, c)
-	if err != nil {
-		return fmt.Errorf("the PKI in Secret %q was imported and remains unchanged: %w", kept, err)
-	}
-	if digest(data) != imported {
-		return fmt.Errorf("spec.forProvider.secretsRef: the bundle in Secret %q has changed since it was imported, but the PKI in "+
-			"Secret %q remains unchanged. Restore the original bundle", c.Spec.ForProvider.SecretsRef.Name, kept)
-	}
-	return nil
 }
 
 // isProtected reports whether the Secret has its finalizer and no owner references.
@@ -235,7 +197,7 @@ func (k *pkiStore) protect(ctx context.Context, p *pki) error {
 // initialTalosVersion returns the Talos version that the cluster was created with. It is empty if the desired version has the same
 // configuration contract.
 func (p *pki) initialTalosVersion(c *v1alpha1.TalosCluster) string {
-	initial := p.secret.GetAnnotations()[v1alpha1.AnnotationTalosContract]
+	initial := cmp.Or(p.secret.GetAnnotations()[v1alpha1.AnnotationTalosContract], p.bundle.Contract())
 	if ref := c.Spec.ForProvider.SecretsRef; ref != nil && ref.TalosVersion != "" {
 		initial = v1alpha1.NormalizeVersion(ref.TalosVersion)
 	}
@@ -253,26 +215,35 @@ func (p *pki) defersUpgrade(c *v1alpha1.TalosCluster) bool {
 }
 
 // missingHistory returns the annotations that the Secret still lacks about the cluster's history: its initial Talos version and every
-// endpoint that it has had. For an imported PKI, the version comes from the machines. Endpoints are never removed, because the age of an
+// endpoint that it has had. For an imported PKI, the version comes from an exported file or the machines.
+// Endpoints are never removed, because the age of an
 // adopted cluster is unknown.
 func (p *pki) missingHistory(c *v1alpha1.TalosCluster, f facts.Cluster) map[string]string {
 	note, is, endpoint := map[string]string{}, p.secret.GetAnnotations(), c.Spec.ForProvider.Endpoint
 	if is[v1alpha1.AnnotationTalosContract] == "" {
 		i := slices.IndexFunc(f.Machines, func(m facts.Machine) bool { return m.IsApprovedControlPlane() && m.Config.Contract != "" })
-		if i >= 0 {
+		if exported := p.bundle.Contract(); exported != "" {
+			note[v1alpha1.AnnotationTalosContract] = exported
+		} else if i >= 0 {
 			note[v1alpha1.AnnotationTalosContract] = f.Machines[i].Config.Contract
 		}
 	}
 	if connect.IsFromFirstRelease(is) {
 		note[v1alpha1.AnnotationDeferredUpgrade] = spec.Build(c, nil)
 	}
-	switch had := is[v1alpha1.AnnotationEndpoints]; {
-	case had == "":
-		note[v1alpha1.AnnotationEndpoints] = endpoint
-	case !slices.Contains(strings.Split(had, ","), endpoint):
-		note[v1alpha1.AnnotationEndpoints] = had + "," + endpoint
+	had := is[v1alpha1.AnnotationEndpoints]
+	if all := withEndpoint(cmp.Or(had, strings.Join(p.bundle.Endpoints(), ",")), endpoint); all != had {
+		note[v1alpha1.AnnotationEndpoints] = all
 	}
 	return note
+}
+
+// withEndpoint adds an endpoint to a comma-separated list that does not have it yet.
+func withEndpoint(all, endpoint string) string {
+	if slices.Contains(strings.Split(all, ","), endpoint) {
+		return all
+	}
+	return strings.TrimPrefix(all+","+endpoint, ",")
 }
 
 // recordHistory adds the annotations from missingHistory to the Secret.
@@ -312,18 +283,4 @@ func (k *pkiStore) patch(ctx context.Context, p *pki, change func(*corev1.Secret
 		return fmt.Errorf("cannot update the PKI Secret %q: %w", p.secret.GetName(), err)
 	}
 	return nil
-}
-
-// sourceKey returns the Secret key that holds the bundle to import.
-func sourceKey(c *v1alpha1.TalosCluster) string {
-	if key := c.Spec.ForProvider.SecretsRef.Key; key != "" {
-		return key
-	}
-	return connect.PKISecretKey
-}
-
-// digest returns the SHA-256 hash of a bundle, which does not reveal its keys.
-func digest(data []byte) string {
-	sum := sha256.Sum256(data)
-	return hex.EncodeToString(sum[:])
 }

@@ -234,7 +234,7 @@ func TestCreatePKIReadsBack(t *testing.T) {
 func TestCheckSource(t *testing.T) {
 	ours, id := bundle(t, 0)
 	other, _ := bundle(t, 1)
-	imported := noted(v1alpha1.AnnotationInputsDigest, digest(ours))
+	imported := noted(v1alpha1.AnnotationInputsDigest, connect.PKIDigest(ours))
 
 	cases := map[string]struct {
 		reason  string
@@ -278,7 +278,19 @@ func TestCheckSource(t *testing.T) {
 			cluster: newCluster(importing("import")),
 			pki:     pkiSecret(ours),
 			objs:    []client.Object{secret("import", "secrets.yaml", other)},
-			wantErr: "was added",
+			wantErr: "remains unchanged",
+		},
+		"RestoredWithoutAnnotations": {
+			reason:  "A PKI Secret that a user has created again has no digest of its source.",
+			cluster: newCluster(importing("import")),
+			pki:     pkiSecret(ours),
+			objs:    []client.Object{secret("import", "secrets.yaml", ours)},
+		},
+		"ReplacedByExport": {
+			reason:  "A source with the current keys is valid, whatever was imported.",
+			cluster: newCluster(importing("import")),
+			pki:     pkiSecret(ours, imported),
+			objs:    []client.Object{secret("import", "secrets.yaml", append([]byte("ichor: {talosVersion: v1.13.9}\n"), ours...))},
 		},
 	}
 	for name, tc := range cases {
@@ -337,5 +349,30 @@ func checkError(t *testing.T, reason string, err error, want string) {
 		t.Errorf("\n%s\nunexpected error: %v", reason, err)
 	case want != "" && (err == nil || !strings.Contains(err.Error(), want)):
 		t.Errorf("\n%s\nerror %v, want one that says %q", reason, err, want)
+	}
+}
+
+// TestHistoryOfExportedFile checks that an exported file supplies the history, as the source of an import and as a restored PKI Secret.
+func TestHistoryOfExportedFile(t *testing.T) {
+	data, id := bundle(t, 0)
+	data = append([]byte("ichor: {talosVersion: v1.11.2, endpoints: ['https://first.example.org:6443']}\n"), data...)
+	for name, s := range map[string]*corev1.Secret{
+		"Imported": secret("import", "secrets.yaml", data),
+		"Restored": pkiSecret(data, func(s *corev1.Secret) { s.SetAnnotations(nil) }),
+	} {
+		api, c := newAPI(t, s), newCluster(importing("import"))
+		if name == "Restored" {
+			meta.SetExternalName(c, id)
+		}
+		p, err := (&pkiStore{kube: api, uncached: api}).create(t.Context(), c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		meta.AddAnnotations(p.secret, p.missingHistory(c, controlPlanes(3)))
+		notes := p.secret.GetAnnotations()
+		if notes[v1alpha1.AnnotationTalosContract] != "v1.11.2" || !p.isSaved() ||
+			notes[v1alpha1.AnnotationEndpoints] != "https://first.example.org:6443,"+testEndpoint {
+			t.Errorf("%s: the PKI is saved: %t, and has the annotations %q", name, p.isSaved(), notes)
+		}
 	}
 }

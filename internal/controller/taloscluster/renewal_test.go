@@ -30,7 +30,16 @@ func TestRenewalRequestIssuesOnce(t *testing.T) {
 			if err := w.api.Create(t.Context(), secret("import", "secrets.yaml", data)); err != nil {
 				t.Fatal(err)
 			}
+			job := jobReconciler{
+				w.api,
+				credentialsJob{kube: w.api, uncached: w.api, pkiStore: &pkiStore{uncached: w.api}, clock: w.clock, record: &events{}},
+			}
+			runJob := func() {
+				_, err := job.Reconcile(t.Context(), reconcile.Request{NamespacedName: name(c)})
+				must(t, err)
+			}
 			w.converge(func(*world) {})
+			runJob()
 			start, r := w.clock.Now().Truncate(time.Second).Add(time.Hour), w.reconciler()
 			c = w.cluster(t.Context())
 			annotated(v1alpha1.AnnotationRenewCredentials, start.Add(tc.requested).Format(time.RFC3339Nano))(c)
@@ -45,9 +54,8 @@ func TestRenewalRequestIssuesOnce(t *testing.T) {
 					before[s] = secretData(t, w.api, s)[keyKubeconfig]
 				}
 				result, err := r.Reconcile(t.Context(), reconcile.Request{NamespacedName: name(c)})
-				if err != nil {
-					t.Fatal(err)
-				}
+				must(t, err)
+				runJob()
 				for s, old := range before {
 					if renewed := !bytes.Equal(old, secretData(t, w.api, s)[keyKubeconfig]); renewed != wantRenewed {
 						t.Errorf("after %s: Secret %s was renewed: %t, want %t", after, s, renewed, wantRenewed)
@@ -72,7 +80,7 @@ func TestRenewalRequestIssuesOnce(t *testing.T) {
 func TestRenewalRequestMustBeTimestamp(t *testing.T) {
 	b := newLimitedBench(t)
 	annotated(v1alpha1.AnnotationRenewCredentials, "now")(b.cluster)
-	if _, err := b.credentialsTask(t.Context(), b.cluster, controlPlanes(3), b.keys, nil); err == nil {
+	if _, err := b.credentialsTask(t.Context(), b.cluster, controlPlanes(3), b.keys); err == nil {
 		t.Error("an invalid timestamp caused no error")
 	}
 }

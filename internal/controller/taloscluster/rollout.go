@@ -31,6 +31,8 @@ type rolloutStatus struct {
 	newer string
 	// deferred is true if a machine runs an older Talos version than the spec, and its upgrade is deferred.
 	deferred bool
+	// awaitsManifests is true if the bootstrap manifests still have to be applied.
+	awaitsManifests bool
 	// took lists the durations of the latest changes, the most recent first.
 	took []string
 	// isNew is true while the cluster has no approved machine.
@@ -40,7 +42,8 @@ type rolloutStatus struct {
 func rolloutOf(f facts.Cluster, c *v1alpha1.TalosCluster, lock *clusterlock.Info) rolloutStatus {
 	return rolloutStatus{
 		Progress: progressOf(f, c, lock), took: recentChanges(f), newer: upgrade.ClusterNotice(f, upgrade.Versions(c.DesiredVersions())),
-		isNew: !slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Approved }),
+		awaitsManifests: nextManifests(c, f) == upgrade.ApplyManifests && allowsUpdates(c),
+		isNew:           !slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Approved }),
 	}
 }
 
@@ -125,6 +128,9 @@ func (r rolloutStatus) condition() xpv2.Condition {
 	case r.Updated == r.Total && r.deferred:
 		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.VersionDiffers,
 			"The Talos upgrade is deferred. The ConfigApplied condition of each affected TalosMachine has the next step")
+	case r.Updated == r.Total && r.awaitsManifests:
+		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.UpdatingManifests,
+			progress+", but CoreDNS and kube-proxy are not. The condition ManifestsApplied has the details")
 	case r.Updated == r.Total:
 		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionTrue, reasons.AllUpdated, progress)
 	case r.Waits != "":

@@ -22,19 +22,22 @@ func (e *external) observeSelfManagement(c *v1alpha1.TalosCluster, p *pki) {
 	case c.Status.AtProvider.SelfManaged && p.isSaved():
 		e.setConditions(c, conditions.New(v1alpha1.TypeSelfManaged, corev1.ConditionTrue, reasons.ProviderInside, ""))
 	case c.Status.AtProvider.SelfManaged:
-		e.setConditions(c, conditions.New(v1alpha1.TypeSelfManaged, corev1.ConditionTrue, reasons.PKINotSaved, fmt.Sprintf(
-			"The provider runs in this cluster, so a loss of etcd would also lose the PKI. Save key %s of Secret %s outside of the cluster, "+
-				"and set the annotation %s of the Secret to the SHA-256 digest of that file",
-			connect.PKISecretKey, p.secret.GetName(), v1alpha1.AnnotationSavedPKI)))
+		e.setConditions(c, conditions.New(v1alpha1.TypeSelfManaged, corev1.ConditionTrue, reasons.PKINotSaved,
+			"The provider runs in this cluster, so a loss of etcd would also lose the PKI. "+exportAdvice(c)))
 	case c.GetCondition(v1alpha1.TypeSelfManaged).Reason != "":
 		e.setConditions(c, conditions.New(v1alpha1.TypeSelfManaged, corev1.ConditionFalse, reasons.ProviderOutside, ""))
 	}
 }
 
-// isSaved reports whether the PKI equals the file that was imported, or the file that a user has saved.
+func exportAdvice(c *v1alpha1.TalosCluster) string {
+	return fmt.Sprintf("Save it outside of the management cluster: ichorctl export %[1]s --namespace %s -o %[1]s-secrets.yaml",
+		c.GetName(), c.GetNamespace())
+}
+
+// isSaved reports whether the PKI equals the imported file, or the file that a user has saved. Only an exported file has endpoints.
 func (p *pki) isSaved() bool {
-	current, notes := digest(p.secret.Data[connect.PKISecretKey]), p.secret.GetAnnotations()
-	return current == notes[v1alpha1.AnnotationInputsDigest] || current == notes[v1alpha1.AnnotationSavedPKI]
+	current, notes := connect.PKIDigest(p.secret.Data[connect.PKISecretKey]), p.secret.GetAnnotations()
+	return current == notes[v1alpha1.AnnotationInputsDigest] || current == notes[v1alpha1.AnnotationSavedPKI] || len(p.bundle.Endpoints()) > 0
 }
 
 // shareCertificate reports whether two PEM bundles have a certificate in common.

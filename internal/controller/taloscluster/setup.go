@@ -41,7 +41,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		with: external{
 			kube: hinted.GetClient(), uncached: mgr.GetAPIReader(), pkiStore: &pkiStore{kube: mgr.GetClient(), uncached: mgr.GetAPIReader()},
 			survey: d.Survey, cache: d.Survey.Cache(), locks: d.Locks, runner: engine.Runner, clock: o.Clock, record: record, hints: hints,
-			managementCA: o.ManagementCA, probeOf: d.Survey.Cache().Probe,
+			snapshots: d.Snapshots, managementCA: o.ManagementCA, probeOf: d.Survey.Cache().Probe,
 		},
 	}
 	o.Shard.OnRelease(func(of client.Object) bool {
@@ -70,7 +70,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	if err != nil {
 		return fmt.Errorf("cannot set up the TalosCluster controller: %w", err)
 	}
-	return nil
+	return setupJobs(mgr, o, d, conn.with)
 }
 
 func newReconciler(mgr ctrl.Manager, o wiring.Options, conn *connector, record event.Recorder) *managed.Reconciler {

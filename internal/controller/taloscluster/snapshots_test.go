@@ -1,69 +1,86 @@
 package taloscluster
 
 import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
-// TestSnapshots: one is asked for when it is due, never two at once, and one that was called off has its next turn at the next time.
+// TestSnapshots follows the default schedule through a stalled, a canceled and a lost snapshot.
 func TestSnapshots(t *testing.T) {
-	w := newWorld(t, newCluster(func(c *v1alpha1.TalosCluster) {
-		c.SetCreationTimestamp(metav1.NewTime(testNow))
-		c.Spec.ForProvider.Snapshots = &v1alpha1.SnapshotSchedule{Schedule: "0 */6 * * *", Keep: 7}
-	}))
-	begun := controlPlanes(3)
-	pass := func() {
+	w := newWorld(t, newCluster(func(c *v1alpha1.TalosCluster) { c.SetCreationTimestamp(metav1.NewTime(testNow)) }))
+	data, _ := bundle(t, 0)
+	must(t, w.api.Create(t.Context(), pkiSecret(data, noted(v1alpha1.AnnotationSavedPKI, connect.PKIDigest(data)))))
+	dir, c := t.TempDir(), w.cluster(t.Context())
+	store := snapshotstore.NewRepository(snapshotstore.Directory(dir), "prod", snapshotstore.Keys{})
+	j := snapshotJob{kube: w.api, uncached: w.api, pkiStore: &pkiStore{uncached: w.api}, clock: w.clock, poll: time.Hour}
+	j.open = func(context.Context, *v1alpha1.TalosCluster) (*snapshotstore.Repository, error) { return store, nil }
+	var operations v1alpha1.TalosOperationList
+	expect := func(elapsed time.Duration, count int, reason xpv2.ConditionReason) time.Duration {
 		t.Helper()
-		e, c := w.external(&surveys{}, nil), w.cluster(t.Context())
-		do, err := e.snapshotTask(t.Context(), c, begun)
-		if err == nil && do != nil {
-			_, err = do(t.Context(), c)
+		w.clock.Step(elapsed)
+		after, err := j.run(t.Context(), c)
+		must(t, errors.Join(err, w.api.List(t.Context(), &operations)))
+		if got := c.GetCondition(v1alpha1.TypeBackedUp); len(operations.Items) != count || got.Reason != reason {
+			t.Fatalf("got %d operations and %s (%s), want %d and %s", len(operations.Items), got.Reason, got.Message, count, reason)
 		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		return after
 	}
-	asked := func(want int) []v1alpha1.TalosOperation {
+	finish := func(phase v1alpha1.OperationPhase) {
 		t.Helper()
-		l := &v1alpha1.TalosOperationList{}
-		if err := w.api.List(t.Context(), l); err != nil {
-			t.Fatal(err)
+		o, record := &operations.Items[len(operations.Items)-1], v1alpha1.OperationRecord{Phase: phase}
+		if o.SetCreationTimestamp(metav1.NewTime(w.clock.Now())); phase == v1alpha1.OperationSucceeded {
+			record.Snapshot = &v1alpha1.SnapshotObservation{Name: o.GetName(), TakenAt: o.GetCreationTimestamp()}
+			_, err := store.Take(t.Context(), snapshotstore.Snapshot{Name: o.GetName()}, func(_ context.Context, to io.Writer) error {
+				_, err := to.Write(kit.EtcdSnapshot("data"))
+				return err
+			})
+			must(t, errors.Join(err, c.SetLastSnapshot(*record.Snapshot)))
 		}
-		if len(l.Items) != want {
-			t.Fatalf("there are %d operations, want %d", len(l.Items), want)
-		}
-		return l.Items
+		must(t, o.SetOperationRecord(record))
+		must(t, w.api.Update(t.Context(), o))
 	}
-	pass()
-	asked(0) // It is 5 o'clock.
-	w.clock.Step(time.Hour)
-	pass()
-	first := &asked(1)[0]
-	if s := first.Spec; s.Kind != v1alpha1.OperationSnapshot || s.Snapshot.Keep != 7 || s.ClusterRef.Name != testCluster ||
-		s.TTLSecondsAfterFinished == nil {
-		t.Errorf("what is asked for: %+v", s)
+	expect(0, 0, reasons.NoSnapshot)
+	c.SetConditions(xpv2.Available())
+	expect(0, 1, reasons.NoSnapshot)
+	finish(v1alpha1.OperationSucceeded)
+	if after := expect(0, 1, reasons.SnapshotCurrent); w.clock.Now().Add(after).Format(time.TimeOnly) != "06:00:00" {
+		t.Errorf("the next run is after %s", after)
 	}
-	w.clock.Step(24 * time.Hour)
-	pass()
-	asked(1) // That one is still on its way.
+	expect(time.Hour, 2, reasons.SnapshotCurrent)
+	expect(24*time.Hour, 2, reasons.SnapshotStale)
+	finish(v1alpha1.OperationCancelled)
+	expect(time.Hour, 2, reasons.SnapshotStale)
+	expect(5*time.Hour, 3, reasons.SnapshotStale)
+	finish(v1alpha1.OperationSucceeded)
+	expect(time.Minute, 3, reasons.SnapshotCurrent)
 
-	first.SetCreationTimestamp(metav1.NewTime(w.clock.Now()))
-	if err := first.SetOperationRecord(v1alpha1.OperationRecord{Phase: v1alpha1.OperationCancelled}); err != nil {
+	must(t, os.RemoveAll(filepath.Join(dir, "prod")))
+	meta.AddAnnotations(c, map[string]string{meta.AnnotationKeyReconciliationPaused: "true"})
+	expect(0, 3, reasons.NoSnapshot)
+	meta.RemoveAnnotations(c, meta.AnnotationKeyReconciliationPaused)
+	expect(0, 4, reasons.NoSnapshot)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
 		t.Fatal(err)
 	}
-	if err := w.api.Update(t.Context(), first); err != nil {
-		t.Fatal(err)
-	}
-	pass()
-	asked(1)
-	w.clock.Step(6 * time.Hour)
-	pass()
-	asked(2)
 }
 
 // TestRestoreFrom: a cluster that is to begin with a snapshot has that restored, and is never sent Bootstrap.

@@ -38,6 +38,7 @@ func setObservation(c *v1alpha1.TalosCluster, f facts.Cluster, h etcdHealth, app
 	}
 	o.Etcd = v1alpha1.EtcdObservation{Leader: h.leader, Term: h.term, Members: h.members}
 	o.Versions.Talos, o.Versions.Kubernetes = upgrade.Observed(f.Machines)
+	o.Snapshot, _ = c.LastSnapshot() // The next snapshot replaces an unreadable record.
 	o.Removal = nil
 	o.Disruption = nil
 	if lock != nil {
@@ -160,6 +161,7 @@ func (e *external) setConditions(c *v1alpha1.TalosCluster, all ...xpv2.Condition
 // progressReasons are the reasons of conditions that are false during a normal bring-up or rollout.
 var progressReasons = []xpv2.ConditionReason{
 	reasons.AwaitingControlPlanes, reasons.Bootstrapping, reasons.EtcdNotBootstrapped, reasons.MemberJoining, reasons.RollingOut,
+	reasons.UpdatingManifests,
 }
 
 // eventType returns Warning for a condition that is not true, unless the condition reports progress. An unsaved PKI is also a warning.

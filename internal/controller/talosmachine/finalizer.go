@@ -1,6 +1,7 @@
 package talosmachine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -81,13 +84,14 @@ func (f *finalizer) finalize(ctx context.Context, mg *v1alpha1.TalosMachine) err
 // maxConfirmations limits the UIDs in AnnotationRemovedMachines. A topology removes one machine at a time, and reads them in between.
 const maxConfirmations = 32
 
-// confirmRemoval records the completed removal of a machine from a class in its TalosCluster, so that its topology can delete the VM.
+// confirmRemoval records a completed removal in the TalosCluster, so that a restore can delete the Node again, and a topology can delete
+// the VM.
 func (f *finalizer) confirmRemoval(ctx context.Context, mg *v1alpha1.TalosMachine) error {
-	if !survey.SpecFacts(mg).HasVM {
-		return nil
-	}
 	return f.updateCluster(ctx, mg, func(c *v1alpha1.TalosCluster) error {
-		if all := c.RemovedMachines(); !slices.Contains(all, string(mg.GetUID())) {
+		if name := mg.Status.AtProvider.NodeName; name != "" || mg.GetAnnotations()[v1alpha1.AnnotationJoined] != "" {
+			c.AddRemovedNode(cmp.Or(name, mg.ShortHostname()), ptr.Deref(mg.GetDeletionTimestamp(), metav1.Time{}).Time)
+		}
+		if all := c.RemovedMachines(); survey.SpecFacts(mg).HasVM && !slices.Contains(all, string(mg.GetUID())) {
 			all = append(all[max(len(all)+1-maxConfirmations, 0):], string(mg.GetUID()))
 			meta.AddAnnotations(c, map[string]string{v1alpha1.AnnotationRemovedMachines: strings.Join(all, ",")})
 		}

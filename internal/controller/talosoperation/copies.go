@@ -2,7 +2,6 @@ package talosoperation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -138,9 +137,9 @@ func saveCopy(ctx context.Context, keeper *snapshotstore.Repository, m act.Machi
 			s.Copy.Covers = append(s.Copy.Covers, e.ID)
 		}
 	}
-	s.Revision, s.WrittenAt, s.Copy.Damage = db.Revision, db.WrittenAt, db.Damage
+	s.Copy.Damage = db.Damage
 	s.Copy.Foreign = db.Damage == "" && (s.Copy.Foreign || restore.IsForeign(source.Machine, members))
-	_, err = keeper.Take(ctx, s, db.WriteSnapshot)
+	_, err = keeper.Save(ctx, s, db)
 	return err
 }
 
@@ -158,46 +157,4 @@ func fetchDatabase(ctx context.Context, m act.Machine, source restore.Source) (*
 		return nil, fmt.Errorf("%w; %w", snapshotErr, err)
 	}
 	return db, nil
-}
-
-// findSnapshot returns the snapshot that the operation names, or else the snapshot with the most recent data.
-func (p *reconcileState) findSnapshot(
-	ctx context.Context,
-	f facts.Cluster,
-	keeper *snapshotstore.Repository,
-) (snapshotstore.Snapshot, error) {
-	if name := p.op.Spec.Restore.Snapshot; name != "" {
-		return keeper.Get(ctx, name)
-	}
-	all, err := keeper.List(ctx)
-	if err != nil {
-		return snapshotstore.Snapshot{}, err
-	}
-	switch newest, refusal := restore.Select(f, snapshotstore.Candidates(all)); {
-	case refusal != nil:
-		return snapshotstore.Snapshot{}, refusal
-	case newest.Name != "":
-		return keeper.Get(ctx, newest.Name)
-	}
-	return snapshotstore.Snapshot{}, errors.New("the snapshot store has no usable snapshot, and the reachable control planes have no usable " +
-		"etcd data" + describeUnusable(all, snapshotName(p.op)) + ". Set spec.snapshots of the ProviderConfig to a store that has a " +
-		"snapshot of this cluster")
-}
-
-// describeUnusable lists the copies of a restore that cannot be selected, in parentheses. It is empty if there are none.
-func describeUnusable(all []snapshotstore.Snapshot, savedBy string) string {
-	var found []string
-	for _, s := range all {
-		switch {
-		case s.Copy.SavedBy != savedBy:
-		case s.Copy.Damage != "":
-			found = append(found, fmt.Sprintf("the database of %s, saved as %s, is damaged: %s", s.Machine, s.Name, s.Copy.Damage))
-		case s.Copy.Foreign:
-			found = append(found, fmt.Sprintf("the database of %s, saved as %s, belongs to another etcd cluster", s.Machine, s.Name))
-		}
-	}
-	if len(found) == 0 {
-		return ""
-	}
-	return " (" + strings.Join(found, "; ") + ")"
 }

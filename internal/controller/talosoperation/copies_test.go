@@ -2,7 +2,6 @@ package talosoperation
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -28,11 +27,7 @@ func (w *world) storeNightly() {
 	data, err := kit.EtcdDatabase{Content: "the nightly snapshot", Revision: nightlyRevision}.Snapshot()
 	w.must(err)
 	s := snapshotstore.Snapshot{Name: nightly, TakenAt: w.clock.Now().AddDate(0, 0, -1), Revision: nightlyRevision}
-	_, err = w.kept.Take(w.t.Context(), s, func(_ context.Context, to io.Writer) error {
-		_, err := to.Write(data)
-		return err
-	})
-	w.must(err)
+	w.store(s, data)
 }
 
 // copies returns the latest copy of each machine.
@@ -41,8 +36,8 @@ func (w *world) copies() map[string]snapshotstore.Snapshot {
 	all, err := w.kept.List(w.t.Context())
 	w.must(err)
 	latest := map[string]snapshotstore.Snapshot{}
-	for _, s := range slices.Backward(all) {
-		if s.Name != nightly {
+	for _, s := range slices.Backward(all.Snapshots) {
+		if s.Copy.SavedBy != "" {
 			latest[s.Machine] = s
 		}
 	}
@@ -157,6 +152,7 @@ func TestRestoreSavesSurvivors(t *testing.T) {
 		},
 		"StaleSurvivorsAfterEarlierRestore": {
 			arrange: func(w *world, cp1, cp2 *fakecluster.Machine) {
+				cp1.Database.Revision, cp2.Database.Revision = 3, 4
 				w.annotateCluster(v1alpha1.AnnotationRestored, "months-ago")
 				cp1.Database.WrittenAt, cp2.Database.WrittenAt = w.clock.Now().AddDate(0, 0, -21), w.clock.Now().AddDate(0, 0, -21)
 			},
@@ -210,7 +206,7 @@ func TestRestorePlanStatesAge(t *testing.T) {
 	w.must(w.mgmt.Status().Update(t.Context(), lost))
 	w.change(func(op *v1alpha1.TalosOperation) { op.Spec.Paused = true })
 	plan := w.until("it is paused", w.is(v1alpha1.OperationPaused)).Status.Plan
-	if steps := strings.Join(plan.Steps, "; "); !strings.Contains(steps, "as nightly (data from") || !strings.Contains(steps, "24 hours old") {
+	if steps := strings.Join(plan.Steps, "; "); !strings.Contains(steps, "as nightly (data from") || !strings.Contains(steps, "1d0h0m old") {
 		t.Errorf("the plan is %q", steps)
 	}
 	w.change(func(op *v1alpha1.TalosOperation) { op.Spec.Paused = false })
@@ -268,14 +264,16 @@ func TestRestoreOfServingCluster(t *testing.T) {
 	w.Teardown = true
 	last := &w.Machine("cp-3").Database
 	last.Revision = 20
+	final := last.Revision
 	w.until("it has succeeded", func(op *v1alpha1.TalosOperation) bool {
 		if !slices.Contains(w.sent(), "cp-2: Reset") {
 			last.Revision++
+			final = last.Revision
 		}
 		return op.Status.Phase == v1alpha1.OperationSucceeded
 	})
 	w.wantSent("cp-1: Reset", "cp-2: Reset", "cp-3: Reset", "cp-1: SendSnapshot", "cp-1: Recover")
-	if diff := cmp.Diff(last.Revision, uint64(w.copies()["cp-3"].Revision)); diff != "" {
+	if diff := cmp.Diff(final, uint64(w.copies()["cp-3"].Revision)); diff != "" {
 		t.Errorf("saved revision of cp-3: -want, +got:\n%s", diff)
 	}
 }

@@ -165,8 +165,8 @@ func defragmenting(t *testing.T) ordeal {
 func keepingSnapshot(t *testing.T) ordeal {
 	w := newWorld(t, 3, snapshots(2))
 	return ordeal{world: w, holds: func() {
-		if all, err := w.kept.List(t.Context()); err != nil || len(all) != 1 {
-			t.Errorf("there are %d snapshots, %v", len(all), err)
+		if all, err := w.kept.List(t.Context()); err != nil || len(all.Snapshots) != 1 {
+			t.Errorf("there are %d snapshots, %v", len(all.Snapshots), err)
 		}
 		w.wantSent()
 	}}

@@ -22,7 +22,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
-	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -39,7 +38,7 @@ type reconciler struct {
 	open   wiring.Opener
 	wait   time.Duration
 	// snapshots opens the snapshot store of a cluster, and background runs the snapshot transfers.
-	snapshots  func(ctx context.Context, cluster *v1alpha1.TalosCluster) (*snapshotstore.Repository, error)
+	snapshots  wiring.StoreOpener
 	background *act.Background
 }
 

@@ -1,13 +1,14 @@
 package talosoperation
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"time"
+	"strconv"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -24,51 +25,42 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
-	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 )
 
-// restore restores the cluster's etcd from a snapshot. No data is wiped until the snapshot is stored and its checksum is verified.
+// restore restores the cluster's etcd from a snapshot. No data is wiped until the snapshot is stored and verified.
 func (p *reconcileState) restore(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
 	r, machines, err := p.loadRestore(ctx, cluster, f)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	if r.Snapshot == "" {
-		r.Planned, r.Ambiguity = p.previewSnapshot(ctx, cluster, f)
+	keeper, storeErr := p.snapshots(ctx, cluster)
+	var obstacle *guard.Refusal
+	switch {
+	case f.Gone, p.isEnding(), len(p.record.Turns) > 0 && r.Snapshot != "":
+	case storeErr != nil:
+		obstacle = restore.Unusable(storeErr)
+	default:
+		var s snapshotstore.Snapshot
+		s, r.Obstacle = p.findUsableSnapshot(ctx, cluster, keeper)
+		r.Planned = s.Candidate()
+		obstacle = restore.CheckObstacle(f, r)
 	}
 	p.steps = restore.Steps(f, r)
 	switch {
 	case f.Gone, r.Stopped && !r.HasStarted(f):
 		return reconcile.Result{}, p.stop(ctx)
 	case !r.HasStarted(f):
-		if held, err := p.reportRestoreIfBlocked(ctx, cluster, r, restore.Validate(f, r)); err != nil {
+		if held, err := p.reportRestoreIfBlocked(ctx, cluster, r, cmp.Or(restore.Validate(f, r), obstacle)); err != nil {
 			return reconcile.Result{}, err
 		} else if held {
 			return reconcile.Result{RequeueAfter: p.wait}, p.releaseUnusedLocks(ctx)
 		}
 	}
-	keeper, err := p.snapshots(ctx, cluster)
-	if err != nil {
-		return p.markStepFailed(err), nil
+	if storeErr != nil {
+		return p.markStepFailed(storeErr), nil
 	}
 	return p.advanceRestore(ctx, cluster, f, keeper, r, machines)
-}
-
-// previewSnapshot returns the snapshot that the restore would use without further copies. The selection reports other errors.
-func (p *reconcileState) previewSnapshot(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster,
-) (restore.Candidate, *guard.Refusal) {
-	if f.Gone || p.isEnding() {
-		return restore.Candidate{}, nil
-	}
-	var s snapshotstore.Snapshot
-	keeper, err := p.snapshots(ctx, cluster)
-	if err == nil {
-		s, err = p.findSnapshot(ctx, f, keeper)
-	}
-	refusal, _ := errors.AsType[*guard.Refusal](err)
-	return s.Candidate(), refusal
 }
 
 // advanceRestore selects the snapshot, or performs the next step once the snapshot is selected.
@@ -88,7 +80,7 @@ func (p *reconcileState) advanceRestore(
 	}
 	// The default snapshot depends on the copies. Copying changes no machine, so it does not need the lock.
 	if restore.CanSelect(f, r, p.copyRuns) {
-		return p.selectSnapshot(ctx, cluster, f, keeper)
+		return p.selectSnapshot(ctx, cluster, keeper)
 	}
 	if _, unsaved := restore.Unsaved(f, r); !unsaved { // A more recent survey has started another copy.
 		return reconcile.Result{RequeueAfter: p.wait}, nil
@@ -159,58 +151,6 @@ func (p *reconcileState) loadRestore(
 	return r, machines, nil
 }
 
-// selectSnapshot selects the snapshot, verifies its checksum and records it.
-func (p *reconcileState) selectSnapshot(
-	ctx context.Context,
-	cluster *v1alpha1.TalosCluster,
-	f facts.Cluster,
-	keeper *snapshotstore.Repository,
-) (reconcile.Result, error) {
-	s, err := p.findSnapshot(ctx, f, keeper)
-	if refusal, ok := errors.AsType[*guard.Refusal](err); ok {
-		p.markBlocked(refusal)
-		return reconcile.Result{RequeueAfter: p.wait}, nil
-	}
-	if err != nil {
-		return p.markStepFailed(err), nil
-	}
-	if err := restore.CheckSnapshot(s.Candidate(), meta.GetExternalName(cluster)); err != nil {
-		return p.markStepFailed(err), nil
-	}
-	switch verified, err := p.verifySnapshot(keeper, s); {
-	case err != nil:
-		return p.markStepFailed(err), nil
-	case !verified:
-		return reconcile.Result{RequeueAfter: min(requeue.Soon, p.wait)}, nil
-	}
-	p.record.Restore.Snapshot, p.record.Restore.Revision, p.record.Restore.TakenAt = s.Name, s.Revision, metav1.NewTime(s.TakenAt)
-	p.record.Restore.WrittenAt = metav1.NewTime(s.Candidate().WrittenAt)
-	p.markRunning("Verified the checksum of snapshot " + s.Name)
-	return reconcile.Result{RequeueAfter: time.Second}, p.write(ctx, func() { meta.AddFinalizer(p.op, v1alpha1.FinalizerOperation) })
-}
-
-// verifySnapshot reads a snapshot in the background, which can take minutes. It reports whether this process has verified the snapshot.
-func (p *reconcileState) verifySnapshot(keeper *snapshotstore.Repository, s snapshotstore.Snapshot) (bool, error) {
-	by := facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(p.op.GetUID()), Purpose: purposeVerify}.String()
-	call := act.Call{Step: step.Snapshot, With: s.Name}
-	last, failure := p.background.Last(by)
-	switch {
-	case p.background.Running(by):
-	case last == call && failure == nil:
-		return true, nil
-	case failure != nil:
-		p.background.Forget(by) // The next reconcile retries.
-		return false, failure
-	case !p.startTransfer(act.Restores, by, call, func(ctx context.Context) error { return keeper.Read(ctx, s, io.Discard) }):
-		return false, nil
-	}
-	p.markRunning("Verifying snapshot " + s.Name)
-	return false, nil
-}
-
-// purposeVerify is the purpose of the background call that verifies a snapshot.
-const purposeVerify = "verification"
-
 // runRestore advances the restore by one step through the runner.
 func (p *reconcileState) runRestore(
 	ctx context.Context,
@@ -222,22 +162,18 @@ func (p *reconcileState) runRestore(
 	machines map[facts.MachineID]*v1alpha1.TalosMachine,
 ) (reconcile.Result, error) {
 	if r.RecoveryMachine != "" {
-		r.Behind = restore.Lag(etcdRevision(ctx, clients), p.record.Restore.Revision)
+		p.observeRestored(ctx, cluster, clients, &r)
 	}
 	id := restore.NextMachine(f, r)
 	if machines[id] == nil {
 		return p.markStepFailed(errors.New("no control plane is available to restore etcd on")), nil
 	}
-	s, err := keeper.Get(ctx, r.Snapshot)
-	if err != nil {
-		return p.markStepFailed(err), nil
-	}
-	snapshot := act.Snapshot{Name: s.Name, Read: func(ctx context.Context, to io.Writer) error { return keeper.Read(ctx, s, to) }}
+	snapshot := p.snapshotToSend(keeper, r.Snapshot, meta.GetExternalName(cluster))
 	w := disruption.Work{
 		Cluster: clusterOf(p.op), By: p.holder(string(p.op.Spec.Kind)),
 		Inputs: act.Inputs{Object: machines[id], Clients: clients, Snapshot: snapshot},
 	}
-	o, err := p.runner.Run(ctx, w, restoreWorkflow{p, cluster, r, id, restore.QuorumLost(f)})
+	o, err := p.runner.Run(ctx, w, restoreWorkflow{p, cluster, keeper, r, id, restore.QuorumLost(f)})
 	if o.Reason == reasons.SavingEtcdData && err == nil {
 		return p.saveNext(ctx, cluster, clients, o.Observed, keeper, r, o.Message)
 	}
@@ -245,9 +181,57 @@ func (p *reconcileState) runRestore(
 		if r.Stopped {
 			return reconcile.Result{}, p.stop(ctx)
 		}
+		if names := restore.WithoutNode(o.Observed); len(names) > 0 {
+			p.record.Notice = "Reboot the workers that joined after the snapshot, so that they register their Nodes: " + step.Summarize(names)
+		}
 		return reconcile.Result{}, p.end(ctx, v1alpha1.OperationSucceeded)
 	}
 	return p.applyOutcome(machines[id].GetName(), o, err)
+}
+
+// snapshotToSend returns the upload of a snapshot with a raised revision. The store receives the same data before etcd starts from it.
+func (r *reconciler) snapshotToSend(keeper *snapshotstore.Repository, name, clusterID string) act.Snapshot {
+	return act.Snapshot{Name: name, Send: func(ctx context.Context, upload func(func(io.Writer) error) error) error {
+		s, err := keeper.Get(ctx, name)
+		if err != nil {
+			return err
+		}
+		db, err := keeper.Prepare(ctx, s, r.clock.Now())
+		if err != nil {
+			return err
+		}
+		defer db.Close()
+		if err := upload(func(to io.Writer) error { return db.WriteSnapshot(ctx, to) }); err != nil {
+			return err
+		}
+		return keeper.StartHistory(ctx, s, db, clusterID, r.clock.Now())
+	}}
+}
+
+// observeRestored adds the state of the Kubernetes API: whether it serves the restored revision, and the Nodes of removed machines.
+func (p *reconcileState) observeRestored(ctx context.Context, cluster *v1alpha1.TalosCluster, c wiring.Clients, r *restore.Restore) {
+	r.Behind = restore.Lag(-1, 0)
+	kube, err := c.Kubernetes()
+	if err != nil {
+		return
+	}
+	l, err := kube.CoreV1().Namespaces().List(ctx, metav1.ListOptions{Limit: 1})
+	if err != nil {
+		return
+	}
+	revision, _ := strconv.ParseInt(l.ResourceVersion, 10, 64) // Zero means unknown.
+	if cluster.GetAnnotations()[v1alpha1.AnnotationRemovedNodes] != "" {
+		nodes, err := kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return
+		}
+		for i := range nodes.Items {
+			if n := &nodes.Items[i]; cluster.HasRemovedNode(n) && !meta.WasDeleted(n) {
+				r.RemovedNodes = append(r.RemovedNodes, n.GetName())
+			}
+		}
+	}
+	r.Behind = restore.Lag(revision, max(p.record.Restore.FirstRevision, p.record.Restore.Revision))
 }
 
 // recordMachineRestart replaces any earlier entry of a machine with a new entry that has its current boot ID.
@@ -285,6 +269,7 @@ func (p *reconcileState) recordRecoveryMachine(
 type restoreWorkflow struct {
 	*reconcileState
 	cluster *v1alpha1.TalosCluster
+	keeper  *snapshotstore.Repository
 	r       restore.Restore
 	id      facts.MachineID
 	// lost is true if the cluster has no quorum.
@@ -311,8 +296,17 @@ func (v restoreWorkflow) Next(f facts.Cluster) step.Decision {
 // Record implements act.Recorder for the steps Note and Recover.
 func (v restoreWorkflow) Record(ctx context.Context, d step.Act, f facts.Cluster) error {
 	m, _ := f.Machine(d.Machine)
-	if d.Step == step.Recover {
-		return v.recordRecoveryMachine(ctx, v.cluster, m, v.r.LostMembers(f))
+	if d.Step != step.Recover {
+		return v.recordMachineRestart(ctx, m)
 	}
-	return v.recordMachineRestart(ctx, m)
+	stored, err := v.keeper.List(ctx)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(stored.Snapshots, func(s snapshotstore.Snapshot) bool { return s.RestoredFrom == v.r.Snapshot })
+	if i < 0 {
+		return errors.New("the snapshot store does not list the restored data")
+	}
+	v.record.Restore.FirstRevision = stored.Snapshots[i].Revision
+	return v.recordRecoveryMachine(ctx, v.cluster, m, v.r.LostMembers(f))
 }

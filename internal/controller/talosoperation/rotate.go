@@ -8,8 +8,11 @@ import (
 	"fmt"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -94,8 +97,23 @@ func fingerprint(b *machineconfig.Bundle, of v1alpha1.Authority) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// checkConnectionSecret returns why the connection Secret lacks the credentials of the current phase, or an empty string.
+// checkConnectionSecret returns why the connection Secret, or a Secret with limited credentials, lacks the credentials of the current
+// phase. It is empty if all have them.
 func (p *reconcileState) checkConnectionSecret(ctx context.Context, cluster *v1alpha1.TalosCluster, b *machineconfig.Bundle) string {
+	key := xpv2.CredentialsSecretCAKey
+	if b.Rotation().Of == machineconfig.TalosCA {
+		key = "talosconfig"
+	}
+	for _, name := range cluster.Status.AtProvider.CredentialSecrets {
+		s := &corev1.Secret{}
+		err := p.reader.Get(ctx, types.NamespacedName{Namespace: cluster.GetNamespace(), Name: name}, s)
+		if err == nil && metav1.IsControlledBy(s, cluster) && len(s.Data[key]) > 0 {
+			err = connect.CheckPublished(s.Data, b)
+		}
+		if client.IgnoreNotFound(err) != nil {
+			return fmt.Sprintf("Secret %s: %s", name, err)
+		}
+	}
 	ref := cluster.GetWriteConnectionSecretToReference()
 	if ref == nil {
 		return ""

@@ -6,17 +6,16 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"strconv"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
-	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
 	"github.com/maesh/provider-ichor/internal/decide/restore"
@@ -27,7 +26,7 @@ import (
 
 // snapshotName returns a name that is stable across reconciles. After a crash, the store therefore shows whether the snapshot was saved.
 func snapshotName(op *v1alpha1.TalosOperation) string {
-	return op.GetCreationTimestamp().UTC().Format("20060102T150405Z") + "-" + op.GetName()
+	return snapshotstore.Name(op.GetCreationTimestamp().Time, op.GetName())
 }
 
 // snapshot takes an etcd snapshot. This is not disruptive, so it requires neither the lock nor an odd number of control planes.
@@ -54,10 +53,10 @@ func (p *reconcileState) ensureSnapshot(
 	by := facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(p.op.GetUID()), Purpose: string(step.Snapshot)}.String()
 	call, failure := p.background.Last(by)
 	switch {
-	case err == nil:
+	case err == nil && s.File == "":
 		p.background.Forget(by)
 		return &s, reconcile.Result{}, nil
-	case !errors.Is(err, fs.ErrNotExist):
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return nil, p.markStepFailed(err), nil
 	case p.background.Running(by):
 		p.markRunning("Taking an etcd snapshot")
@@ -102,11 +101,10 @@ func (p *reconcileState) startSnapshot(
 	version, _ := live.TalosVersion.Get()
 	s := snapshotstore.Snapshot{
 		Name: snapshotName(p.op), ClusterID: meta.GetExternalName(cluster), TakenAt: p.clock.Now().UTC(), Machine: m.Name,
-		TalosVersion: version, Rotates: p.op.Spec.Snapshot != nil && p.op.Spec.Snapshot.Keep > 0,
+		TalosVersion: version, Serving: operation.HasOneServingCluster(f) && restore.SourceOf(f, m).Serves,
 	}
-	if operation.HasOneServingCluster(f) && restore.SourceOf(f, m).Serves {
-		s.Revision, s.WrittenAt = etcdRevision(ctx, clients), s.TakenAt
-	}
+	s.Series, _ = p.retention(cluster)
+	s.Rotates = s.Series != ""
 	p.markPlanned(nil)
 	store := func(ctx context.Context) error { return storeSnapshot(ctx, keeper, clients.Machine(m.Address), s) }
 	if p.startTransfer(act.Snapshots, by, act.Call{Step: step.Snapshot, With: m.Name}, store) {
@@ -115,37 +113,18 @@ func (p *reconcileState) startSnapshot(
 	return reconcile.Result{RequeueAfter: p.wait}, nil
 }
 
-// storeSnapshot streams a snapshot to the store. If its revision is unknown, it first reads the revision and the age from a temporary file.
+// storeSnapshot verifies a snapshot in a temporary file, which also shows its revision and its age, and then stores it.
 func storeSnapshot(ctx context.Context, keeper *snapshotstore.Repository, m act.Machine, s snapshotstore.Snapshot) error {
-	read := m.Snapshot
-	if s.Revision <= 0 {
-		db, err := snapshotstore.FetchSnapshot(ctx, m.Snapshot)
-		if err != nil {
-			return err
-		}
-		defer db.Close()
-		if db.Damage != "" {
-			return fmt.Errorf("the database is damaged: %s", db.Damage)
-		}
-		s.Revision, s.WrittenAt, s.IsInspected, read = db.Revision, db.WrittenAt, true, db.WriteSnapshot
+	db, err := snapshotstore.FetchSnapshot(ctx, m.Snapshot)
+	if err != nil {
+		return err
 	}
-	_, err := keeper.Take(ctx, s, read)
+	defer db.Close()
+	if db.Damage != "" {
+		return fmt.Errorf("the database is damaged: %s", db.Damage)
+	}
+	_, err = keeper.Save(ctx, s, db)
 	return err
-}
-
-// etcdRevision returns the etcd revision as reported by the Kubernetes API, or a negative value if the API is unreachable. A restore uses
-// it to verify that etcd has reached the revision of the snapshot.
-func etcdRevision(ctx context.Context, c wiring.Clients) int64 {
-	kube, err := c.Kubernetes()
-	if err != nil {
-		return -1
-	}
-	l, err := kube.CoreV1().Namespaces().List(ctx, metav1.ListOptions{Limit: 1})
-	if err != nil {
-		return -1
-	}
-	r, _ := strconv.ParseInt(l.ResourceVersion, 10, 64) // Zero means unknown.
-	return r
 }
 
 // finishSnapshot records the stored snapshot, prunes older ones and ends the operation. A pruning failure is only a warning, so that it
@@ -170,13 +149,44 @@ func (p *reconcileState) finishSnapshot(
 			return fmt.Errorf("cannot record the latest snapshot on TalosCluster %q: %w", cluster.GetName(), err)
 		}
 	}
-	if of := p.op.Spec.Snapshot; of != nil && of.Keep > 0 && operation.HasOneServingCluster(f) {
-		if err := keeper.Prune(ctx, of.Keep); err != nil {
+	if _, keep := p.retention(cluster); keep > 0 && operation.HasOneServingCluster(f) {
+		if err := p.prune(ctx, keeper, s, keep); err != nil {
 			p.events.Event(p.op, event.Warning(eventStep, err))
 		}
 	}
 	p.record.Snapshot = &o
 	return p.end(ctx, v1alpha1.OperationSucceeded)
+}
+
+// retention returns the series of the snapshot and its retention count. Both are zero if the snapshot is never pruned.
+func (p *reconcileState) retention(cluster *v1alpha1.TalosCluster) (snapshotstore.Series, int) {
+	switch own := p.op.Spec.Snapshot; {
+	case p.op.GetLabels()[v1alpha1.LabelAutomatic] == "true":
+		return snapshotstore.Automatic, cluster.SnapshotSchedule().Keep
+	case own != nil && own.Keep > 0:
+		return snapshotstore.Requested, own.Keep
+	}
+	return "", 0
+}
+
+// prune deletes the snapshots that exceed the retention count, except those that an unfinished restore needs.
+func (p *reconcileState) prune(ctx context.Context, keeper *snapshotstore.Repository, s snapshotstore.Snapshot, keep int) error {
+	stored, err := keeper.List(ctx)
+	if err != nil {
+		return err
+	}
+	l := &v1alpha1.TalosOperationList{}
+	if err := p.reader.List(ctx, l, client.InNamespace(p.op.GetNamespace())); err != nil {
+		return fmt.Errorf("cannot check which snapshots a restore needs: %w", err)
+	}
+	var needed []string
+	for i := range l.Items {
+		o := &l.Items[i]
+		if record, _ := o.OperationRecord(); o.Spec.Restore != nil && record.Phase == "" { // An unreadable record counts as unfinished.
+			needed = append(needed, o.Spec.Restore.Snapshot, record.Restore.Snapshot)
+		}
+	}
+	return errors.Join(keeper.Prune(ctx, stored, s, keep, needed...), stored.Warning())
 }
 
 // markStepFailed reports the error of a step in the status, and returns a result that retries the step.

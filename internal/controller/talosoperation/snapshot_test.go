@@ -5,8 +5,13 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -67,8 +72,8 @@ func TestTruncatedSnapshotIsRetaken(t *testing.T) {
 	w := newWorld(t, 3, snapshots(0))
 	w.Machine("cp-2").CutsOff = true
 	op := w.until("it says why", w.is(v1alpha1.OperationPaused))
-	if all, err := w.kept.List(t.Context()); err != nil || len(all) != 0 || !strings.Contains(op.Status.Message, "is truncated") {
-		t.Errorf("%d snapshots were kept, %v; it says %s", len(all), err, op.Status.Message)
+	if all, err := w.kept.List(t.Context()); err != nil || len(all.Snapshots) != 0 || !strings.Contains(op.Status.Message, "is truncated") {
+		t.Errorf("%d snapshots were kept, %v; it says %s", len(all.Snapshots), err, op.Status.Message)
 	}
 	w.Machine("cp-2").CutsOff = false
 	w.until("it is over", w.is(v1alpha1.OperationSucceeded))
@@ -79,11 +84,7 @@ func TestSnapshotDuringSplit(t *testing.T) {
 	w := newWorld(t, 3, snapshots(1))
 	data, err := kit.EtcdDatabase{}.Snapshot()
 	w.must(err)
-	_, err = w.kept.Take(t.Context(), snapshotstore.Snapshot{Name: nightly, Rotates: true}, func(_ context.Context, to io.Writer) error {
-		_, err := to.Write(data)
-		return err
-	})
-	w.must(err)
+	w.store(snapshotstore.Snapshot{Name: nightly, Rotates: true}, data)
 	old, restored := w.MemberList(), w.Machine("cp-1")
 	restored.ReplaceEtcd()
 	restored.Database.Revision, w.Machine("cp-2").Database.Revision = 7, 900
@@ -95,4 +96,49 @@ func TestSnapshotDuringSplit(t *testing.T) {
 	if _, err := w.kept.Get(t.Context(), nightly); err != nil {
 		t.Errorf("the earlier snapshot was pruned: %v", err)
 	}
+}
+
+// TestRetention checks that an automatic snapshot, such as the one before an upgrade, uses the retention count of the cluster.
+func TestRetention(t *testing.T) {
+	for name, tc := range map[string]struct {
+		keep     int
+		restores string
+		want     int
+	}{"Default": {want: 28}, "More": {keep: 200, want: 31}, "NeededByRestore": {keep: 2, restores: "29", want: 3}} {
+		t.Run(name, func(t *testing.T) {
+			automatic := v1alpha1.SnapshotOperation(client.ObjectKey{}, time.Time{})
+			automatic.Spec.TTLSecondsAfterFinished = nil
+			w := newWorld(t, 1, automatic.Spec)
+			w.change(func(op *v1alpha1.TalosOperation) { op.SetLabels(automatic.GetLabels()) })
+			c := w.cluster()
+			c.Spec.ForProvider.Snapshots = &v1alpha1.SnapshotSchedule{Keep: tc.keep}
+			w.must(w.mgmt.Update(t.Context(), c))
+			w.create(&v1alpha1.TalosOperation{
+				ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "restore"},
+				Spec:       v1alpha1.TalosOperationSpec{Restore: &v1alpha1.RestoreParameters{Snapshot: tc.restores}},
+			})
+			for i := range 30 {
+				s := snapshotstore.Snapshot{
+					Name:    strconv.Itoa(i),
+					TakenAt: w.clock.Now().AddDate(0, 0, -i-1),
+					Rotates: true,
+					Series:  snapshotstore.Automatic,
+				}
+				w.store(s, kit.EtcdSnapshot("data"))
+			}
+			w.until("it has succeeded", w.is(v1alpha1.OperationSucceeded))
+			if l, err := w.kept.List(t.Context()); err != nil || len(l.Snapshots) != tc.want {
+				t.Errorf("the store has %d snapshots, want %d; error: %v", len(l.Snapshots), tc.want, err)
+			}
+		})
+	}
+}
+
+func (w *world) store(s snapshotstore.Snapshot, data []byte) {
+	w.t.Helper()
+	_, err := w.kept.Take(w.t.Context(), s, func(_ context.Context, to io.Writer) error {
+		_, err := to.Write(data)
+		return err
+	})
+	w.must(err)
 }

@@ -224,15 +224,15 @@ func (p *reconcileState) markFinished() {
 			p.record.Why, v1alpha1.AnnotationRetry)
 	case p.op.Spec.Kind == v1alpha1.OperationRenewCredentials:
 		message = "Renewed the kubeconfig and talosconfig in the connection Secret of TalosCluster " + p.op.Spec.ClusterRef.Name
-	case p.record.Notice != "":
-		message += ". " + p.record.Notice
 	case p.record.Replaces != "":
 		message = fmt.Sprintf("The CA of the %s API was rotated, and only the new CA is trusted", p.op.Spec.Authority)
 	case p.record.Restore.Founder != "":
-		message = fmt.Sprintf("etcd was restored from snapshot %s. Reboot the workers if their pods do not reflect the restored state",
-			p.record.Restore.Snapshot)
+		message = fmt.Sprintf("etcd was restored from snapshot %s", p.record.Restore.Snapshot)
 	case p.record.Snapshot != nil:
 		message = fmt.Sprintf("Stored snapshot %s (%d bytes)", p.record.Snapshot.Name, p.record.Snapshot.Size)
+	}
+	if p.record.Notice != "" && status == corev1.ConditionTrue {
+		message += ". " + p.record.Notice
 	}
 	p.setPhase(p.record.Phase, reasons.NotPaused, message)
 	for _, t := range []xpv2.ConditionType{v1alpha1.TypeSucceeded, xpv2.TypeReady} {

@@ -130,8 +130,10 @@ func (e *environment) newRun(t *testing.T, m *simulator.Machine, address string,
 		},
 		Inputs: act.Inputs{
 			Clients: r.clients, Object: object, TalosCluster: cluster, Recorder: noRecorder{},
-			Install:  act.Install{UUID: m.UUID(), Config: e.render(m.Name())},
-			Snapshot: act.Snapshot{Read: func(_ context.Context, to io.Writer) error { _, err := to.Write([]byte("data")); return err }},
+			Install: act.Install{UUID: m.UUID(), Config: e.render(m.Name())},
+			Snapshot: act.Snapshot{Send: func(_ context.Context, upload func(func(io.Writer) error) error) error {
+				return upload(func(to io.Writer) error { _, err := to.Write([]byte("data")); return err })
+			}},
 			Change: act.Change{
 				Config: running, Before: running, Runs: running, TryFor: 24 * time.Hour, Talos: act.Upgrade{Image: nextInstaller},
 				Record: v1alpha1.ChangeRecord{Change: "change"},

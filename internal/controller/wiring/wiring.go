@@ -45,13 +45,15 @@ type Options struct {
 
 // Dependencies are built once for each manager, so that all controllers use the same caches and locks.
 type Dependencies struct {
-	Survey *survey.Surveyor
-	Locks  *disruption.Locker
-	Open   Opener
-	Idle   *idle.Poller
-	// Snapshots opens the snapshot store of a cluster.
-	Snapshots func(context.Context, *v1alpha1.TalosCluster) (*snapshotstore.Repository, error)
+	Survey    *survey.Surveyor
+	Locks     *disruption.Locker
+	Open      Opener
+	Idle      *idle.Poller
+	Snapshots StoreOpener
 }
+
+// A StoreOpener opens the snapshot store of a cluster.
+type StoreOpener func(context.Context, *v1alpha1.TalosCluster) (*snapshotstore.Repository, error)
 
 // An Engine executes the steps of one controller.
 type Engine struct {

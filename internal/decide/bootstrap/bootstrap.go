@@ -45,6 +45,17 @@ func Next(f facts.Cluster) step.Decision {
 	return selectTarget(f, planes)
 }
 
+// CheckEmpty refuses to start an empty etcd for a cluster that has a snapshot, because the new snapshots would replace the stored ones.
+// latest is the latest snapshot with the ID of the cluster, or empty. skipped is the snapshot that the user has declined to restore.
+func CheckEmpty(latest, skipped string) *guard.Refusal {
+	if latest == "" || latest == skipped {
+		return nil
+	}
+	return guard.Refuse(reasons.SnapshotsExist,
+		fmt.Sprintf("To restore the newest data, set restoreFrom: {} in the spec. To start with an empty etcd, set skipRestoreOf: %s", latest),
+		"etcd is not bootstrapped, because the snapshot store has data of this cluster ID")
+}
+
 // checkControlPlane returns a wait or a refusal if a control plane blocks Bootstrap for the whole cluster.
 func checkControlPlane(f facts.Cluster, m facts.Machine) step.Decision {
 	if refusal := guard.Identity(f, m.ID); refusal != nil {

@@ -98,3 +98,14 @@ func unsafe(f facts.Cluster, to facts.MachineID) string {
 	}
 	return ""
 }
+
+func TestCheckEmpty(t *testing.T) {
+	for _, tc := range []struct {
+		latest, skipped string
+		isRefused       bool
+	}{{"", "", false}, {"", "monday", false}, {"monday", "", true}, {"monday", "monday", false}, {"tuesday", "monday", true}} {
+		if got := CheckEmpty(tc.latest, tc.skipped); (got != nil) != tc.isRefused {
+			t.Errorf("CheckEmpty(%q, %q) = %v", tc.latest, tc.skipped, got)
+		}
+	}
+}

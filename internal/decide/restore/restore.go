@@ -6,6 +6,7 @@
 //	wipe      on each control plane that may have data: record the boot ID, wipe etcd and pod data, wait for etcd to be Preparing
 //	recover   send the snapshot to one control plane, record that machine, and bootstrap a new etcd cluster on it
 //	join      wait until the other control planes have joined automatically and are voters
+//	clean up  wait until the Kubernetes API serves the raised revision, and delete the Nodes of machines that were removed meanwhile
 //
 // The restore is irreversible from the first wipe. Each machine keeps its configuration and keys.
 package restore
@@ -43,8 +44,8 @@ type Restore struct {
 	Snapshot, Named string
 	// Planned describes the snapshot for the plan. Before the selection, it is the named snapshot or the best stored one, if there is one.
 	Planned Candidate
-	// Ambiguity is the refusal of Select for the stored snapshots, or nil.
-	Ambiguity *guard.Refusal
+	// Obstacle is why the named or the best stored snapshot cannot be restored, or nil.
+	Obstacle *guard.Refusal
 	// Lost are the control planes that the user has confirmed to be destroyed or permanently powered off.
 	Lost []facts.MachineID
 	// Copies are the copies of etcd data that this restore has saved.
@@ -65,6 +66,8 @@ type Restore struct {
 	Stopped bool
 	// Behind explains why the Kubernetes API does not serve the whole snapshot yet, or is empty.
 	Behind string
+	// RemovedNodes are the restored Nodes that the provider has deleted before, when it removed their machines.
+	RemovedNodes []string
 }
 
 // HasStarted reports whether an irreversible step has happened or may have happened. A wipe is recorded before it is sent. A machine that
@@ -86,11 +89,11 @@ func Steps(f facts.Cluster, r Restore) []string {
 		wiped = append(wiped, m.Name)
 	}
 	from := "select the most recent data among those copies and the stored snapshots"
-	switch data := describeData(f, r.Planned.WrittenAt, r.Planned.Revision); {
+	switch data := describeData(f.TakenAt, r.Planned); {
 	case r.Snapshot != "" || r.Named != "":
 		from = fmt.Sprintf("verify snapshot %s (%s)", cmp.Or(r.Snapshot, r.Named), data)
-	case r.Ambiguity != nil:
-		from += ", which is impossible unless a copy is the most recent. " + r.Ambiguity.Message
+	case r.Obstacle != nil:
+		from += ", which is impossible unless a copy is the most recent. " + r.Obstacle.Message
 	case r.Planned.Name != "":
 		from += fmt.Sprintf(", at least as recent as %s (%s)", r.Planned.Name, data)
 	}
@@ -99,6 +102,7 @@ func Steps(f facts.Cluster, r Restore) []string {
 		"wipe EPHEMERAL on " + strings.Join(wiped, ", ") + ": etcd data, pod data, and user volumes of the type directory",
 		"bootstrap a new etcd cluster from the snapshot on one of them: all later writes are lost",
 		"wait for the other control planes to join as voters",
+		"delete the Nodes of the machines that were removed after the snapshot",
 	}
 }
 
@@ -228,11 +232,43 @@ func Next(f facts.Cluster, r Restore) step.Decision {
 			return d
 		}
 	}
+	return r.cleanUp(f, planes)
+}
+
+// cleanUp deletes the Nodes that have returned with the snapshot. It keeps a Node whose name another machine now has, because a running
+// kubelet does not register its Node again.
+func (r Restore) cleanUp(f facts.Cluster, planes []facts.Machine) step.Decision {
 	if r.Behind != "" {
 		return wait("etcd is serving again, but the Kubernetes API does not serve the whole snapshot yet: %s. If this persists, check "+
 			"the API server logs", r.Behind)
 	}
+	for _, name := range r.RemovedNodes {
+		if len(planes) > 0 && !slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return mayUseNodename(m, name) }) {
+			a := step.NewTarget(f, planes[0]).Act(step.DeleteRestoredNode, "Deleting the restored Node %s, whose machine was removed", name)
+			a.Node, a.Irreversible = name, true
+			return a
+		}
+	}
 	return step.Done{}
+}
+
+// mayUseNodename reports whether the kubelet of a machine may run with a Node name.
+func mayUseNodename(m facts.Machine, name string) bool {
+	live, _ := m.Live.Get()
+	own, isKnown := live.Nodename.Get()
+	host, _, _ := strings.Cut(name, ".")
+	return !m.Removed && live.Mode != facts.Maintenance && (own == name || (!isKnown && (m.Nodename == name || m.Hostname == host)))
+}
+
+// WithoutNode names the running machines whose Node is missing, because they joined after the snapshot.
+func WithoutNode(f facts.Cluster) []string {
+	var names []string
+	for _, m := range f.Machines {
+		if node, isKnown := m.Node.Get(); isKnown && !node.Exists && m.Role == facts.Worker && m.Joined != "" && !m.Deleting {
+			names = append(names, m.Name)
+		}
+	}
+	return names
 }
 
 // awaitSelfRecovery delays the first wipe while etcd may still recover automatically. It does not wait if the user has named a snapshot,
@@ -336,94 +372,6 @@ func awaitMachine(t step.Target) step.Decision {
 func waitForFact(t step.Target, name, cause string) step.Decision {
 	return wait("The %s of %s cannot be read (%s), so no request is sent to the machine. Resumes automatically when it can be read",
 		name, t.Machine.Name, cause)
-}
-
-// wipeNext returns the next step of the wipe phase, or nil once no control plane has etcd data.
-//
-// A wiped machine rejoins the old etcd cluster if that cluster still has a quorum when the machine boots. While that is possible, the
-// restore records all boots first and then sends the wipes without waiting for the reboots.
-func (r Restore) wipeNext(f facts.Cluster, planes []facts.Machine) step.Decision {
-	var first, refusal, note, wipe step.Decision
-	holders := 0
-	for _, m := range planes {
-		d := r.wipe(f, m)
-		first = firstNonNil(first, d)
-		switch d := d.(type) {
-		case step.Act:
-			if etcd.MayHaveData(step.NewTarget(f, m).Live) {
-				holders++
-			}
-			if d.Step == step.RecordBoot {
-				note = firstNonNil(note, d)
-			} else {
-				wipe = firstNonNil(wipe, d)
-			}
-		case step.Refuse:
-			refusal = firstNonNil(refusal, d)
-		case step.Wait, step.Done:
-		}
-	}
-	serves := len(etcd.Healthy(etcd.Voters(f, ""))) > 0
-	switch {
-	case (!serves && !r.isNamed(f)) || !etcd.HasQuorum(holders, f.ApprovedControlPlanes()):
-		return first
-	case holders == len(planes):
-		return firstNonNil(note, wipe)
-	}
-	return firstNonNil(refusal, wipe, note)
-}
-
-// firstNonNil returns the first decision that is not nil.
-func firstNonNil(all ...step.Decision) step.Decision {
-	for _, d := range all {
-		if d != nil {
-			return d
-		}
-	}
-	return nil
-}
-
-// wipe returns nil once a control plane has no etcd data. If a reset has left data behind, the new boot ID is recorded and the wipe is
-// repeated.
-func (r Restore) wipe(f facts.Cluster, m facts.Machine) step.Decision {
-	t := step.NewTarget(f, m)
-	if r.isEmpty(t) {
-		return nil
-	}
-	if refusal := guard.Identity(f, m.ID); refusal != nil {
-		return step.Refuse{Refusal: refusal, Irreversible: true, Lock: step.Keep}
-	}
-	if d := awaitMachine(t); d != nil {
-		return d
-	}
-	wipeBoot, boot := r.Wiped[m.ID], t.Live.BootID
-	switch {
-	case facts.Is(boot, wipeBoot):
-		a := t.Act(step.WipeData, "Wiping the etcd and pod data on %s", m.Name)
-		a.Irreversible = true
-		return a
-	case wipeBoot == "" || etcd.Running(m) != 0 || facts.Is(t.Live.EtcdService, "Running") || facts.Is(t.Live.EtcdService, "Failed"):
-		return t.Act(step.RecordBoot, "Preparing to wipe the etcd data on %s", m.Name)
-	}
-	state, _ := t.Live.EtcdService.Get()
-	if data := t.Live.EtcdData; state == preparing {
-		why := "the data directory is not empty"
-		if !data.IsKnown() {
-			why = data.Why()
-		}
-		return wait("%s has rebooted after the wipe request but may still have etcd data (%s). Waiting until the data is confirmed to "+
-			"be gone, or until etcd runs so that the wipe can be repeated. If this persists, check its etcd service", m.Name, why)
-	}
-	return wait("%s was wiped, and its etcd service is in state %q. Waiting until the state is Preparing. If this persists, check "+
-		"its etcd service",
-		m.Name, state)
-}
-
-// isEmpty reports whether a control plane has no etcd data after its wipe, or is in maintenance mode.
-func (r Restore) isEmpty(t step.Target) bool {
-	wipeBoot, boot := r.Wiped[t.Machine.ID], t.Live.BootID
-	wiped := wipeBoot != "" && boot.IsKnown() && !facts.Is(boot, wipeBoot)
-	return t.Reachable && !etcd.MayHaveData(t.Live) && (wiped || t.Live.Mode == facts.Maintenance)
 }
 
 // recoverEtcd returns nil once the new etcd cluster is serving on the recovery machine.

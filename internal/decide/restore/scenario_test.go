@@ -18,7 +18,9 @@ import (
 //
 //	next [unknown] [named] [lost=cp-2] [wiped=cp-1:boot-1] [founder=cp-1:boot-2] [minutes=20] [behind]
 //	     [copies=(cp-1,cp-2:earlier-boot,cp-3:earlier-index,cp-1:60s)] [empty=cp-1:boot-1]
+//	     [removed=(w-8,w-9)]
 //	steps [known]
+//	lost
 //
 // Without the argument copies, every machine has a current copy. A duration is the age of a copy of the serving cluster.
 func TestScenarios(t *testing.T) {
@@ -30,6 +32,11 @@ func TestScenarios(t *testing.T) {
 		}
 		if d.Cmd == "steps" {
 			return strings.Join(Steps(f, r), "\n") + "\n"
+		}
+		if a, ok := NextLost(f).(step.Act); d.Cmd == "lost" && ok {
+			return fmt.Sprintf("%s\n  %s\n", a.Step, a.Message)
+		} else if d.Cmd == "lost" {
+			return "nothing\n"
 		}
 		switch d := Next(f, r).(type) {
 		case step.Act:
@@ -49,6 +56,9 @@ func TestScenarios(t *testing.T) {
 			}
 			return text
 		case step.Done:
+		}
+		if names := WithoutNode(f); len(names) > 0 {
+			return fmt.Sprintf("done, and these have no Node: %s\n", names)
 		}
 		return "done\n"
 	})
@@ -117,6 +127,8 @@ func read(d *datadriven.TestData) Restore {
 			switch a.Key {
 			case "lost":
 				r.Lost = append(r.Lost, id)
+			case "removed":
+				r.RemovedNodes = append(r.RemovedNodes, name)
 			case "empty":
 				r.Empty = map[facts.MachineID]string{id: boot}
 			case "wiped":

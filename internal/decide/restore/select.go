@@ -8,99 +8,100 @@ import (
 	"time"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
-	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 )
 
-// clockTolerance covers the difference between the clocks of the provider and of the control planes.
-const clockTolerance = 10 * time.Minute
+const (
+	// clockTolerance covers the difference between the clocks of the provider and of the control planes.
+	clockTolerance = 10 * time.Minute
+	// revisionMargin covers the writes after the last snapshot if the clock of the provider is behind.
+	revisionMargin = 1_000_000_000
+	// maxRevision keeps a wrong number in the store from causing an overflow.
+	maxRevision = 1 << 62
+	// maxRivals limits the snapshots that a refusal names.
+	maxRivals = 5
+)
 
-// Select returns the candidate with the most recent data. The candidates are ordered from the latest to the oldest. The result is zero if
-// no candidate is usable, and a refusal if no candidate is known to be the most recent.
-func Select(f facts.Cluster, candidates []Candidate) (Candidate, *guard.Refusal) {
-	usable := slices.DeleteFunc(slices.Clone(candidates), func(c Candidate) bool { return c.Damage != "" || c.Foreign })
-	if len(usable) == 0 {
+// FirstRevision returns the revision of a history that a restore starts now. highest is the highest revision in the store.
+//
+// The store does not show the last revision that a client has seen. But etcd cannot commit a million writes per second, so no history
+// overtakes the Unix time in microseconds.
+func FirstRevision(now time.Time, highest int64) int64 {
+	return max(now.UnixMicro(), min(highest, maxRevision)+revisionMargin)
+}
+
+// Select returns the candidate with the newest data among the snapshots of one cluster ID. The result is zero if no candidate is usable,
+// and a refusal if no candidate is known to be the newest.
+func Select(now time.Time, candidates []Candidate) (Candidate, *guard.Refusal) {
+	newest := Newest(candidates)
+	switch {
+	case len(newest) == 0:
 		return Candidate{}, nil
+	case len(newest) == 1 && !newest[0].External:
+		return newest[0], nil
 	}
 	var rivals []string
-	for _, c := range usable {
-		isNewest, isOutdated := true, false
-		for _, other := range usable {
-			order, known := compareData(f, c, other)
-			isNewest, isOutdated = isNewest && known && order >= 0, isOutdated || (known && order < 0)
-		}
-		if isNewest {
-			return c, nil
-		}
-		if !isOutdated {
-			rivals = append(rivals, fmt.Sprintf("%s (%s)", c.Name, describeData(f, c.WrittenAt, c.Revision)))
-		}
+	for _, c := range newest[max(len(newest)-maxRivals, 0):] {
+		rivals = append(rivals, fmt.Sprintf("%s (%s)", c.Name, describeData(now, c)))
 	}
-	listed := cmp.Or(strings.Join(rivals, ", "), "all stored snapshots")
 	return Candidate{}, guard.Refuse(reasons.SnapshotAmbiguous,
 		"Cancel this operation, and create one that names a snapshot in spec.restore.snapshot",
-		"The snapshots of TalosCluster %s cannot be ordered by the age of their data. Candidates: %s", f.Name, listed)
+		"It is unknown which snapshot has the newest data. Candidates: %s", strings.Join(rivals, ", "))
 }
 
-// compareData returns a positive number if a has newer data than b, and false if that is unknown. The time of a copy does not show the age
-// of its data, because a member may have been down for weeks. If the ages contradict the revisions, either a clock was wrong or a restore
-// with talosctl has reset the revision.
-func compareData(f facts.Cluster, a, b Candidate) (order int, known bool) {
-	byRevision := cmp.Compare(a.Revision, b.Revision)
-	isComparable := a.Revision > 0 && b.Revision > 0 && hasSameHistory(f, a, b)
-	switch {
-	case a.Name == b.Name:
-		return 0, true
-	case isClearlyNewer(a, b):
-		return 1, !isComparable || byRevision >= 0
-	case isClearlyNewer(b, a):
-		return -1, !isComparable || byRevision <= 0
-	case !f.RestoredAt.IsZero() && a.TakenAt.After(f.RestoredAt) != b.TakenAt.After(f.RestoredAt):
-		return a.TakenAt.Compare(b.TakenAt), true
-	case isComparable:
-		return byRevision, true
+// Newest returns the usable candidates that may have the newest data, in the order in which they were taken.
+func Newest(candidates []Candidate) []Candidate {
+	usable := slices.DeleteFunc(slices.Clone(candidates), func(c Candidate) bool { return c.Damage != "" || c.Foreign })
+	slices.SortStableFunc(usable, func(a, b Candidate) int {
+		return cmp.Or(a.TakenAt.Compare(b.TakenAt), cmp.Compare(a.Revision, b.Revision))
+	})
+	var newest []Candidate
+	for _, c := range usable {
+		if !slices.ContainsFunc(newest, func(earlier Candidate) bool { return isOutdated(c, earlier) }) {
+			newest = append(slices.DeleteFunc(newest, func(earlier Candidate) bool { return supersedes(c, earlier) }), c)
+		}
 	}
-	return a.WrittenAt.Compare(b.WrittenAt), !a.WrittenAt.IsZero() && !b.WrittenAt.IsZero()
+	return newest
 }
 
-// isClearlyNewer uses the fact that no data is newer than its snapshot.
-func isClearlyNewer(a, b Candidate) bool {
-	latest := b.WrittenAt
-	if latest.IsZero() {
-		latest = b.TakenAt
+// isOutdated reports whether a snapshot has older data than one that was taken earlier, because its member was down or lagged behind. If
+// the data has a lower revision but was written later, a history has started without a raised revision: a new etcd cluster, or a restore
+// with talosctl.
+func isOutdated(later, earlier Candidate) bool {
+	writtenAt := earlier.WrittenAt
+	if earlier.StartsHistory {
+		writtenAt = earlier.TakenAt
 	}
-	return a.WrittenAt.After(latest.Add(clockTolerance))
+	return later.Revision > 0 && later.Revision < earlier.Revision && !later.WrittenAt.After(writtenAt)
 }
 
-// hasSameHistory reports whether no recorded restore has reset the revision between two snapshots.
-func hasSameHistory(f facts.Cluster, a, b Candidate) bool {
+// supersedes reports whether a snapshot that is not outdated has the newer data. The data of a member without quorum can belong to any
+// history, so its revision and its age must agree.
+func supersedes(later, earlier Candidate) bool {
 	switch {
-	case a.ClusterID != b.ClusterID:
-		return false
-	case a.SavedBy != "" && a.SavedBy == b.SavedBy:
+	case later.StartsHistory, later.IsServing:
 		return true
-	case f.RestoredAt.IsZero():
-		return f.Restored == ""
+	case later.Revision == 0, earlier.Revision == 0:
+		return later.WrittenAt.After(earlier.TakenAt.Add(clockTolerance))
 	}
-	return a.TakenAt.After(f.RestoredAt) && b.TakenAt.After(f.RestoredAt)
+	return later.Revision >= earlier.Revision && (later.WrittenAt.IsZero() || !later.WrittenAt.Add(clockTolerance).Before(earlier.WrittenAt))
 }
 
-// describeData states the age of the data in a snapshot. The age is rounded, so that the status rarely changes.
-func describeData(f facts.Cluster, writtenAt time.Time, revision int64) string {
-	const day = 24 * time.Hour
-	text := "data from " + writtenAt.UTC().Format(time.RFC3339)
-	switch age := f.TakenAt.Sub(writtenAt); {
-	case writtenAt.IsZero():
-		text = "data of unknown age"
-	case age < 2*time.Hour:
-		text += ", less than 2 hours old"
-	case age < 2*day:
-		text += fmt.Sprintf(", %d hours old", age/time.Hour)
-	default:
-		text += fmt.Sprintf(", %d days old", age/day)
+// describeData states the time, the age and the revision of the data in a snapshot. The age changes the status once per minute.
+func describeData(now time.Time, c Candidate) string {
+	text := "data of unknown age"
+	if !c.WrittenAt.IsZero() {
+		const hour, day = 60, 24 * 60
+		minutes := max(now.Sub(c.WrittenAt)/time.Minute, 0)
+		age := fmt.Sprintf("%dd%dh%dm", minutes/day, minutes%day/hour, minutes%hour)
+		text = fmt.Sprintf(
+			"data from %s, %s old",
+			c.WrittenAt.UTC().Format(time.RFC3339),
+			strings.TrimPrefix(strings.TrimPrefix(age, "0d"), "0h"),
+		)
 	}
-	if revision > 0 {
-		text += fmt.Sprintf(", revision %d", revision)
+	if c.Revision > 0 {
+		text += fmt.Sprintf(", revision %d", c.Revision)
 	}
 	return text
 }

@@ -2,9 +2,13 @@ package restore
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/guard"
 )
 
 // A Candidate is a snapshot in the store.
@@ -13,9 +17,9 @@ type Candidate struct {
 	// TakenAt is when the snapshot was taken, and WrittenAt is when its data was last written. WrittenAt and Revision are zero if unknown.
 	TakenAt, WrittenAt time.Time
 	Revision           int64
-	// SavedBy identifies the restore that made this copy. It is empty for a regular snapshot.
-	SavedBy string
-	// ClusterID identifies the cluster that the snapshot was taken from. An External file has no cluster ID.
+	// IsServing is true if the source member followed a leader. StartsHistory is true for the data that a restore has uploaded.
+	IsServing, StartsHistory bool
+	// ClusterID identifies the cluster that the snapshot was taken from. An External file has no description, and so no cluster ID.
 	ClusterID string
 	External  bool
 	// Damage describes the defect of a copied database, or is empty. Foreign is true for a copy of another etcd cluster.
@@ -34,13 +38,19 @@ func CanSelect(f facts.Cluster, r Restore, isCopying bool) bool {
 func CheckSnapshot(c Candidate, clusterID string) error {
 	switch {
 	case c.Damage != "":
-		return fmt.Errorf("snapshot %q is a copy of a damaged database: %s. Set spec.cancel of this operation to true, and create "+
-			"an operation that names another snapshot", c.Name, c.Damage)
+		return fmt.Errorf("snapshot %q is a copy of a damaged database: %s", c.Name, c.Damage)
 	case c.ClusterID != clusterID && !c.External:
 		return fmt.Errorf("snapshot %q belongs to the cluster with ID %q, and its data does not match the keys of this cluster (%q)",
 			c.Name, c.ClusterID, clusterID)
 	}
 	return nil
+}
+
+// Unusable returns the refusal for a snapshot that cannot be restored.
+func Unusable(cause error) *guard.Refusal {
+	return guard.Refuse(reasons.SnapshotUnusable,
+		"Correct the cause. Or set spec.cancel of this operation to true, and create an operation that names another snapshot",
+		"No machine is wiped: %s", cause)
 }
 
 // Lag describes why the Kubernetes API does not serve the snapshot yet, or is empty. A negative revision means that the API is unreachable.
@@ -52,4 +62,15 @@ func Lag(revision, snapshot int64) string {
 		return fmt.Sprintf("the API is at revision %d, and the snapshot is at revision %d", revision, snapshot)
 	}
 	return ""
+}
+
+// CheckObstacle returns the obstacle, unless a control plane may still supply newer data than the store has.
+func CheckObstacle(f facts.Cluster, r Restore) *guard.Refusal {
+	if r.Named == "" && r.Snapshot == "" && slices.ContainsFunc(r.controlPlanes(f), func(m facts.Machine) bool {
+		live, _ := m.Live.Get()
+		return etcd.MayHaveData(live)
+	}) {
+		return nil
+	}
+	return r.Obstacle
 }

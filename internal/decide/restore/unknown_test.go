@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
@@ -19,10 +20,11 @@ func TestUnknown(t *testing.T) {
 	fixture.UnknownProperty[Restore]{
 		Args: func(_ *testing.T, d *datadriven.TestData, _ facts.Cluster) []Restore { return []Restore{read(d)} },
 		Decisions: map[string]func(input) fixture.Result{
-			"Next": func(in input) fixture.Result { return fixture.Decided(Next(in.Cluster, in.Args)) },
-			"Select": func(in input) fixture.Result {
-				_, refusal := Select(in.Cluster, []Candidate{{Name: "nightly", Revision: 1}, {Name: "copy", Revision: 2, SavedBy: "restore"}})
-				return fixture.Decided(step.Refuse{Refusal: refusal})
+			"Next":     func(in input) fixture.Result { return fixture.Decided(Next(in.Cluster, in.Args)) },
+			"NextLost": func(in input) fixture.Result { return fixture.Decided(nextLostOrWait(in.Cluster)) },
+			"CheckObstacle": func(in input) fixture.Result {
+				in.Args.Obstacle = Unusable(errors.New("no key"))
+				return fixture.Decided(step.Refuse{Refusal: CheckObstacle(in.Cluster, in.Args)})
 			},
 			"Validate": func(in input) fixture.Result {
 				return fixture.Decided(step.Refuse{Refusal: Validate(in.Cluster, in.Args)})
@@ -74,4 +76,12 @@ var unknownExceptions = []fixture.Exception[Restore]{
 			return in.Args.Stopped
 		},
 	},
+}
+
+// nextLostOrWait returns a wait instead of Done, because Done from NextLost means only that no machine is wiped now.
+func nextLostOrWait(f facts.Cluster) step.Decision {
+	if a, ok := NextLost(f).(step.Act); ok {
+		return a
+	}
+	return step.Wait{}
 }

@@ -85,6 +85,8 @@ const (
 	Reset Step = reasons.Reset
 	// DeleteNode deletes the machine's Node.
 	DeleteNode Step = reasons.DeleteNode
+	// DeleteRestoredNode deletes the Node Act.Node, which a snapshot has restored although its machine was removed.
+	DeleteRestoredNode Step = "DeleteRestoredNode"
 	// Release completes a removal, so that the lock can be released and the finalizer removed.
 	Release Step = reasons.Release
 )
@@ -106,6 +108,8 @@ type Act struct {
 	Record facts.Record
 	// Member is the etcd member that a LeaveEtcd, RemoveMember or RemoveLostMember step removes.
 	Member facts.MemberID
+	// Node is the name of the Node that a DeleteRestoredNode step deletes.
+	Node string
 	// NodeBefore is the baseline for the health check after a change. A step that records the change also records the baseline.
 	NodeBefore facts.Readiness
 	// PowerCycle is true if a Reboot or UpgradeTalos step passes through the firmware.

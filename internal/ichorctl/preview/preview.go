@@ -328,7 +328,8 @@ func (s source) renderWith(bundle *machineconfig.Bundle, read func(spec.Patch) (
 	c, m := s.cluster.DeepCopy(), s.machine
 	delete(c.Annotations, v1alpha1.AnnotationKubelets) // Kubelets are upgraded later. Show their final version.
 	in := spec.Input(c, m, "")
-	in.Bundle, in.ContractVersion = bundle.WithHistory(spec.ContractVersion(c)), compat.Oldest(c.Status.AtProvider.Versions.Talos)
+	in.Bundle = bundle.WithHistory(cmp.Or(spec.ContractVersion(c), bundle.Contract()), bundle.Endpoints()...)
+	in.ContractVersion = compat.Oldest(c.Status.AtProvider.Versions.Talos)
 	for _, p := range spec.Patches(c, m) {
 		if text, ok := read(p); ok {
 			in.Patches = append(in.Patches, p.Load(text))

@@ -40,7 +40,11 @@ func problemsOf(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, ope
 		}
 	}
 	add(v1alpha1.TalosClusterKind, c.GetName(), c.GetCondition(v1alpha1.TypeEtcdHealthy), c.GetCondition(v1alpha1.TypeRemoval),
-		c.GetCondition(xpv2.TypeSynced), c.GetCondition(xpv2.TypeReady))
+		c.GetCondition(xpv2.TypeSynced), c.GetCondition(xpv2.TypeReady), c.GetCondition(v1alpha1.TypeManifestsApplied),
+		c.GetCondition(v1alpha1.TypeCredentialsPublished))
+	if backup := c.GetCondition(v1alpha1.TypeBackedUp); backup.Reason == reasons.SnapshotStale { // Backups are optional, but must not stop.
+		add(v1alpha1.TalosClusterKind, c.GetName(), backup)
+	}
 	for _, m := range machines {
 		if !m.Spec.ForProvider.Approved && m.GetDeletionTimestamp() == nil {
 			continue // The provider does not act on an unapproved machine, so it cannot be blocked.

@@ -1,6 +1,7 @@
 package machineconfig
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/x509"
 	"errors"
@@ -40,6 +41,9 @@ func (b *Bundle) WithHistory(talosVersion string, endpoints ...string) *Bundle {
 // Contract returns the Talos version that the cluster was created with, or an empty string if it is unknown.
 func (b *Bundle) Contract() string { return b.contract }
 
+// Endpoints returns the known endpoints of the cluster, from the oldest to the current one.
+func (b *Bundle) Endpoints() []string { return b.endpoints }
+
 // NewBundle generates the secrets for a new cluster with the given Talos version, such as v1.13.9.
 func NewBundle(talosVersion string) (*Bundle, error) {
 	contract, err := contractOf("versions.talos", talosVersion)
@@ -63,14 +67,15 @@ var Sample = sync.OnceValues(func() (*Bundle, error) {
 	return b.WithHistory(""), nil
 })
 
-// ParseBundle parses secrets in the format of `talosctl gen secrets`. The error names every missing or invalid field, but includes no
-// values.
+// ParseBundle parses secrets in the format of `talosctl gen secrets`, with the history that Export adds. The error names every missing or
+// invalid field, but includes no values.
 func ParseBundle(data []byte) (*Bundle, error) {
 	if len(strings.TrimSpace(string(data))) == 0 {
 		return nil, errors.New("the secrets bundle is empty")
 	}
-	b := &secrets.Bundle{}
-	if err := yaml.Unmarshal(data, b); err != nil {
+	file := exportFile{}
+	b := &file.Bundle
+	if err := yaml.Unmarshal(data, &file); err != nil {
 		return nil, fmt.Errorf("the secrets bundle is not valid YAML in the format of talosctl gen secrets%s", lineSuffix(err))
 	}
 	if err := withOneEncryptionSecret(b).Validate(config.TalosVersionCurrent); err != nil {
@@ -84,7 +89,10 @@ func ParseBundle(data []byte) (*Bundle, error) {
 			return nil, fmt.Errorf("cannot use the secrets bundle: %s is invalid: %w", ca.name, err)
 		}
 	}
-	return &Bundle{secrets: b}, nil
+	if err := file.History.check(); err != nil {
+		return nil, fmt.Errorf("cannot use the secrets bundle: %w", err)
+	}
+	return &Bundle{secrets: b, contract: file.History.TalosVersion, endpoints: file.History.Endpoints}, nil
 }
 
 // withOneEncryptionSecret returns the bundle without its AES-CBC secret if it also has a secretbox secret. Talos rejects a bundle with
@@ -141,6 +149,17 @@ func (b *Bundle) Marshal() ([]byte, error) {
 
 // ClusterID returns the cluster ID, which is not secret.
 func (b *Bundle) ClusterID() string { return b.secrets.Cluster.ID }
+
+// EncryptionSecret returns the secret with which the API servers encrypt Secrets. Workers do not have it.
+func (b *Bundle) EncryptionSecret() string {
+	return cmp.Or(b.secrets.Secrets.SecretboxEncryptionSecret, b.secrets.Secrets.AESCBCEncryptionSecret)
+}
+
+// BootstrapTokenID returns the public part of the token with which kubelets join.
+func (b *Bundle) BootstrapTokenID() string {
+	id, _, _ := strings.Cut(b.secrets.Secrets.BootstrapToken, ".")
+	return id
+}
 
 // OSCA returns the PEM certificate of the Talos API CA. During a rotation it returns both the old and the new certificate.
 func (b *Bundle) OSCA() []byte { return b.trustedCAs(TalosCA) }

@@ -44,7 +44,7 @@ var all = [][]story{
 	approvalStories, operationStories, restoreStories, rotationStories, policyStories, recoveryStories, evictionStories,
 	rollbackStories, limitStories, hardwareStories, factoryStories, disposableStories, classStories, vmStories, classAdmissionStories,
 	replacementStories, failedChangeStories, volumeStories, imageStories, installedStories, selfManagedStories, settingStories,
-	schematicStories,
+	schematicStories, backupStories,
 }
 
 func TestMain(m *testing.M) {
@@ -177,6 +177,10 @@ func ofCluster(t xpv2.ConditionType) func(w *world) string {
 
 func gone(name string) func(w *world) bool {
 	return func(w *world) bool { return w.machine(name) == nil }
+}
+
+func clusterHas(t xpv2.ConditionType) func(w *world) bool {
+	return func(w *world) bool { return w.cluster().GetCondition(t).Status == corev1.ConditionTrue }
 }
 
 func clusterGone(w *world) bool { return w.cluster() == nil }

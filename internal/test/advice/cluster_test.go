@@ -235,22 +235,9 @@ var importStories = []story{
 				c.Spec.ForProvider.Credentials = []v1alpha1.LimitedCredentials{{Name: "team", TalosRoles: []string{"os:reader"}}}
 			})
 		},
-		told: ofCluster(xpv2.TypeSynced), ends: synced,
+		told: ofCluster(v1alpha1.TypeCredentialsPublished), ends: clusterHas(v1alpha1.TypeCredentialsPublished),
 		ways: []follow{{words: "Use another name", do: func(w *world, _ string) {
 			w.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.Credentials[0].Name = "other" })
-		}}},
-	},
-	{
-		name: "SourceAppeared",
-		begin: func(w *world) {
-			w.grown(1, "cp-1")
-			w.editCluster(func(c *v1alpha1.TalosCluster) {
-				c.Spec.ForProvider.SecretsRef = &v1alpha1.SecretsBundleReference{Name: "import"}
-			})
-		},
-		told: ofCluster(xpv2.TypeSynced), ends: synced,
-		ways: []follow{{words: "Remove secretsRef", do: func(w *world, _ string) {
-			w.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.SecretsRef = nil })
 		}}},
 	},
 	{

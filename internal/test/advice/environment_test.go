@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -189,8 +190,13 @@ func (w *world) must(err error) {
 	}
 }
 
-// intercept what cannot be created in a namespace that is being deleted.
+// intercept sets metadata as an API server does, and refuses Leases in a namespace that is being deleted.
 func (w *world) intercept(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
+	switch o.(type) {
+	case *v1alpha1.TalosOperation, *v1alpha1.TalosCluster:
+		o.SetUID(cmp.Or(o.GetUID(), types.UID(o.GetName())))
+		o.SetCreationTimestamp(cmp.Or(o.GetCreationTimestamp(), metav1.NewTime(w.clock.Now())))
+	}
 	if _, ok := o.(*coordinationv1.Lease); !ok || !w.terminating {
 		return c.Create(ctx, o, opts...)
 	}
@@ -401,16 +407,17 @@ func (w *world) age(name string) {
 	w.must(w.Update(w.t.Context(), m))
 }
 
+// pass runs every controller of a kind.
 func (w *world) pass(kind string, o client.Object) {
 	w.t.Helper()
-	for _, name := range slices.Sorted(maps.Keys(w.passes)) {
-		if strings.Contains(name, kind+".") {
-			// What failed is shown, and tried again.
-			_, _ = w.passes[name].Reconcile(w.t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(o)})
-			return
-		}
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(w.passes)), func(name string) bool { return !strings.Contains(name, kind+".") })
+	if len(names) == 0 {
+		w.t.Fatalf("no controller is named for a %s: %q", kind, slices.Sorted(maps.Keys(w.passes)))
 	}
-	w.t.Fatalf("no controller is named for a %s: %q", kind, slices.Sorted(maps.Keys(w.passes)))
+	for _, name := range names {
+		// The status shows a failure, and the next turn retries.
+		_, _ = w.passes[name].Reconcile(w.t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(o)})
+	}
 }
 
 // quiet waits for the end of what a disruption has begun in the background, which takes no time of the clock.

@@ -161,7 +161,8 @@ func (u *bringUp) checkConditions() {
 		all = append(all, u.machine(b.Name).Status.Conditions...)
 	}
 	for _, c := range all {
-		isPolicy := c.Type == v1alpha1.TypeTransitioning || (c.Type == v1alpha1.TypeRemovable && slices.Contains(removalPolicy, c.Reason))
+		isPolicy := c.Type == v1alpha1.TypeTransitioning || c.Reason == reasons.NoSnapshotStore ||
+			(c.Type == v1alpha1.TypeRemovable && slices.Contains(removalPolicy, c.Reason))
 		hasAdvice := slices.ContainsFunc(begins.FindAllStringSubmatch(c.Message, -1), func(m []string) bool {
 			return m[1] != "" && !strings.EqualFold(m[1], "approve")
 		})

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -111,7 +110,7 @@ var manifestStories = []story{
 		begin: carrying(corefile(nil), corefile(map[string]any{"metadata": map[string]any{
 			"name": "coredns", "namespace": "kube-system", "annotations": map[string]any{"config.k8s.io/owning-inventory": "theirs"},
 		}})),
-		told: ofCluster(xpv2.TypeSynced), ends: carriedNow,
+		told: ofCluster(v1alpha1.TypeManifestsApplied), ends: carriedNow,
 		ways: []follow{
 			{words: "choose one owner: remove it from the other manager", do: func(w *world, _ string) { w.deleteConfigMap("coredns") }},
 			{words: "or from the control plane configuration", do: func(w *world, _ string) { w.Manifests = nil }},
@@ -120,20 +119,20 @@ var manifestStories = []story{
 	{
 		name:  "ImmutableManifest",
 		begin: carrying(corefile(nil), corefile(map[string]any{"immutable": true})),
-		told:  ofCluster(xpv2.TypeSynced), ends: carriedNow,
+		told:  ofCluster(v1alpha1.TypeManifestsApplied), ends: carriedNow,
 		ways: []follow{{words: "delete it so that the provider re-creates it: kubectl delete configmap coredns -n kube-system",
 			do: func(w *world, _ string) { w.deleteConfigMap("coredns") }}},
 	},
 	{
 		name:  "WebhookRefusesManifest",
 		begin: carrying(corefile(nil), corefile(map[string]any{"metadata": map[string]any{"name": "webhook", "namespace": "kube-system"}})),
-		told:  ofCluster(xpv2.TypeSynced), ends: carriedNow,
+		told:  ofCluster(v1alpha1.TypeManifestsApplied), ends: carriedNow,
 		ways: []follow{{words: "configure the rejecting webhook to allow it", do: func(w *world, _ string) { w.deleteConfigMap("webhook") }}},
 	},
 	{
 		name:  "ManifestOfNoKind",
 		begin: carrying(map[string]any{"apiVersion": "example.org/v1", "kind": "Thing", "metadata": map[string]any{"name": "a"}}, nil),
-		told:  ofCluster(xpv2.TypeSynced), ends: carriedNow,
+		told:  ofCluster(v1alpha1.TypeManifestsApplied), ends: carriedNow,
 		ways: []follow{{words: "its CustomResourceDefinition must exist first", do: func(w *world, _ string) {
 			w.Kube.Resources = append(w.Kube.Resources, &metav1.APIResourceList{
 				GroupVersion: "example.org/v1", APIResources: []metav1.APIResource{{Name: "things", Kind: "Thing"}},
@@ -150,7 +149,7 @@ var manifestStories = []story{
 				"apiVersion": "apps/v1", "kind": "Deployment", "metadata": map[string]any{"name": "coredns", "namespace": "kube-system"},
 			}, nil)(w)
 		},
-		told: ofCluster(v1alpha1.TypeRolledOut),
+		told: ofCluster(v1alpha1.TypeManifestsApplied),
 		ends: carriedNow,
 		ways: []follow{
 			{words: "Resumes automatically when those pods are ready", do: podsRun},
@@ -160,7 +159,7 @@ var manifestStories = []story{
 	{
 		name:  "InvalidManifest",
 		begin: carrying(corefile(map[string]any{"data": map[string]any{"a/b": ""}}), nil),
-		told:  ofCluster(xpv2.TypeSynced), ends: carriedNow,
+		told:  ofCluster(v1alpha1.TypeManifestsApplied), ends: carriedNow,
 		ways: []follow{{words: "correct it in the control plane configuration", do: func(w *world, _ string) {
 			w.Manifests[0].Objects[0] = corefile(nil)
 		}}},

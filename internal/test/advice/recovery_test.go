@@ -175,7 +175,7 @@ var recoveryStories = []story{
 			words: "These machines have the old data: cp-2, cp-3. Reset all machines with old data at the same time",
 			do: func(w *world, _ string) {
 				for _, b := range []*box{w.box("cp-2"), w.box("cp-3")} {
-					b.OldCluster, b.Stage = nil, wiping
+					b.Stage = wiping
 				}
 			},
 		}},

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -89,23 +90,28 @@ var restoreStories = []story{
 				"of the current cluster is identified",
 			do: func(w *world, _ string) {
 				for _, b := range []*box{w.box("cp-2"), w.box("cp-3")} {
-					b.OldCluster, b.Stage = nil, wiping
+					b.Stage = wiping
 				}
 			},
 		}},
 	},
 	{
 		name: "AmbiguousSnapshots",
-		begin: broken(func(w *world, b *box) {
-			b.Database.WrittenAt = time.Time{}
-			w.annotateCluster(v1alpha1.AnnotationRestored, "months-ago")
-		}),
+		begin: func(w *world) {
+			w.grown(1, "cp-1")
+			w.keepSnapshots(w.t.TempDir())
+			w.storeSnapshot("nightly")
+			w.clock.Step(time.Hour)
+			// The machine has a lower revision that was written later, as after a restore with talosctl.
+			w.box("cp-1").Etcd, w.box("cp-1").Database.WrittenAt = talos.Service{State: "Failed"}, w.clock.Now()
+			w.restore("restore", nil)
+		},
 		told: saidBy("restore"), ends: succeeded("again"),
 		ways: []follow{{words: "Cancel this operation, and create one that names a snapshot in " +
 			"spec.restore.snapshot", do: func(w *world, _ string) {
 			w.editOperation("restore", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
 			w.await("the restore is canceled", endedAs("restore", v1alpha1.OperationCancelled))
-			w.restore("again", func(r *v1alpha1.RestoreParameters) { r.Snapshot = w.operation("nightly").Status.Snapshot.Name })
+			w.restore("again", func(r *v1alpha1.RestoreParameters) { r.Snapshot = "nightly" })
 		}}},
 	},
 	{
@@ -318,7 +324,7 @@ var restoreStories = []story{
 		},
 		told: saidBy("damaged"), ends: succeeded("again"),
 		ways: []follow{{
-			words: "Set spec.cancel of this operation to true, and create an operation that names another snapshot",
+			words: "set spec.cancel of this operation to true, and create an operation that names another snapshot",
 			do: func(w *world, _ string) {
 				w.box("cp-1").Database.OnRead, w.box("cp-1").Etcd = nil, talos.Service{State: "Failed"}
 				w.editOperation("damaged", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
@@ -394,15 +400,39 @@ var restoreStories = []story{
 		}}},
 	},
 	{
-		name: "WorkersAfterRestore",
+		name: "WorkerJoinedAfterSnapshot",
 		begin: func(w *world) {
 			w.snapshotted(1, "cp-1", "w-1")
-			w.box("cp-1").Etcd = talos.Service{State: "Failed"}
+			b := w.box("cp-1")
+			b.Etcd = talos.Service{State: "Failed"}
 			w.restore("restore", nil)
+			w.await("etcd is being restored", func(w *world) bool { return w.cluster().GetAnnotations()[v1alpha1.AnnotationRestored] != "" })
+			w.deleteNode("w-1")
 		},
-		told: saidBy("restore"), ends: succeeded("weekly"),
+		told: saidBy("restore"), ends: ready("w-1"),
+		ways: []follow{{words: "Reboot the workers that joined after the snapshot", do: func(w *world, _ string) { w.reboot("w-1") }}},
+	},
+	{
+		name: "SnapshotWithoutKey",
+		begin: func(w *world) {
+			w.grown(1, "cp-1")
+			w.keepSnapshots(w.t.TempDir())
+			w.storeSnapshot("old", ageKey.Recipient().String())
+			w.restore("restore", func(r *v1alpha1.RestoreParameters) { r.Snapshot = "old" })
+		},
+		told: saidBy("restore"), ends: succeeded("restore"),
 		ways: []follow{{
-			words: "Reboot the workers if their pods do not reflect the restored state", do: func(w *world, _ string) { w.reboots("weekly") },
+			words: "Set spec.snapshots.encryption.identitySecretRef of the provider config to the matching age identity. Correct the cause",
+			do: func(w *world, _ string) {
+				if boots := w.box("cp-1").Boots; boots > 0 {
+					w.t.Errorf("cp-1 was wiped although the snapshot cannot be decrypted")
+				}
+				w.createSecret("age", map[string][]byte{"key": []byte(ageKey.String())})
+				w.editStore(func(s *v1alpha1.SnapshotStore) {
+					ref := xpv2.SecretKeySelector{SecretReference: xpv2.SecretReference{Namespace: namespace, Name: "age"}, Key: "key"}
+					s.Encryption = &v1alpha1.SnapshotEncryption{IdentitySecretRef: &ref}
+				})
+			},
 		}},
 	},
 	{

@@ -1,8 +1,6 @@
 package advice
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -14,7 +12,6 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/connect"
 )
 
 const moveCluster = "Move the cluster to another management cluster first"
@@ -104,16 +101,7 @@ var selfManagedStories = []story{
 		ends: func(w *world) bool {
 			return w.cluster().GetCondition(v1alpha1.TypeSelfManaged).Reason == reasons.ProviderInside
 		},
-		ways: []follow{{
-			words: "Save key secrets.yaml of Secret prod-talos-pki outside of the cluster, and set the annotation ichor.maesh.dev/saved-pki " +
-				"of the Secret to the SHA-256 digest of that file",
-			do: func(w *world, _ string) {
-				s := &corev1.Secret{}
-				w.get(s, connect.PKISecretName(cluster))
-				meta.AddAnnotations(s, map[string]string{v1alpha1.AnnotationSavedPKI: fmt.Sprintf("%x", sha256.Sum256(s.Data["secrets.yaml"]))})
-				w.must(w.Update(w.t.Context(), s))
-			},
-		}},
+		ways: []follow{export},
 	},
 	{
 		name: "LastProviderNodeRemoval", begin: onLastWorker(func(w *world) { w.remove("w-1") }),

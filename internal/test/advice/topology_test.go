@@ -219,23 +219,28 @@ func saysOf(condition string) func(w *world) string {
 func composing(count int, change func(s *topologyv1.TalosTopologySpec), names ...string) func(w *world) {
 	return func(w *world) {
 		w.t.Helper()
-		w.topology = &topologyv1.TalosTopology{
-			TypeMeta:   metav1.TypeMeta{APIVersion: topologyv1.SchemeGroupVersion.String(), Kind: topologyv1.KindTopology},
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: cluster, UID: "topology"},
-			Spec: topologyv1.TalosTopologySpec{
-				Endpoint: "https://192.0.2.100:6443", Versions: v1alpha1.ClusterVersions{Talos: talosVersion, Kubernetes: kubernetesVersion},
-				ControlPlanes: topologyv1.ControlPlanes{Count: count, Settings: settings()},
-			},
-		}
-		s := &w.topology.Spec
-		for _, name := range names {
-			s.ControlPlanes.Machines = append(s.ControlPlanes.Machines, w.listed(name))
-		}
-		s.Pools = []topologyv1.Pool{{Name: "pool", Settings: settings(), Machines: []topologyv1.Machine{w.listed("w-1")}}}
+		w.declareTopology(count, names...)
 		w.from(fmt.Sprint("topology", count, names), func() { w.composeAll(names) })
-		change(s)
+		change(&w.topology.Spec)
 		w.turn()
 	}
+}
+
+// declareTopology declares the named control planes and one worker.
+func (w *world) declareTopology(count int, names ...string) {
+	w.topology = &topologyv1.TalosTopology{
+		TypeMeta:   metav1.TypeMeta{APIVersion: topologyv1.SchemeGroupVersion.String(), Kind: topologyv1.KindTopology},
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: cluster, UID: "topology"},
+		Spec: topologyv1.TalosTopologySpec{
+			Endpoint: "https://192.0.2.100:6443", Versions: v1alpha1.ClusterVersions{Talos: talosVersion, Kubernetes: kubernetesVersion},
+			ControlPlanes: topologyv1.ControlPlanes{Count: count, Settings: settings()},
+		},
+	}
+	s := &w.topology.Spec
+	for _, name := range names {
+		s.ControlPlanes.Machines = append(s.ControlPlanes.Machines, w.listed(name))
+	}
+	s.Pools = []topologyv1.Pool{{Name: "pool", Settings: settings(), Machines: []topologyv1.Machine{w.listed("w-1")}}}
 }
 
 // composeAll has the cluster of the topology come up. Its PKI is there.

@@ -242,6 +242,11 @@ func (w *world) state() string {
 		fmt.Fprintf(&s, "%s: annotations %q\n", m.GetName(), m.GetAnnotations())
 		show(m.Status.Conditions)
 	}
+	operations := &v1alpha1.TalosOperationList{}
+	w.must(w.List(w.t.Context(), operations))
+	for _, o := range operations.Items {
+		fmt.Fprintf(&s, "%s: %s %s\n", o.GetName(), o.Status.Phase, o.Status.Message)
+	}
 	for _, b := range w.Machines {
 		fmt.Fprintf(&s, "%s: in stage %s, member %x\n", b.Name, b.Stage, b.Member)
 	}

@@ -96,8 +96,8 @@ var steps = []row{
 	{"k8s.io/kubectl/pkg/drain.Helper.EvictPod", []string{"internal/act.evict"}},
 	{"sigs.k8s.io/controller-runtime/pkg/client.Writer.Delete", []string{
 		"internal/kube/clusterlock.Locks.delete", "internal/controller/taloscluster.pkiStore.remove",
-		"internal/ichorctl.Call.allowAndDelete",               // The user has confirmed the machine name.
-		"internal/controller/taloscluster.external.nextWrite", // It deletes only Secrets that the TalosCluster controls.
+		"internal/ichorctl.Call.allowAndDelete",                     // The user has confirmed the machine name.
+		"internal/controller/taloscluster.credentialsJob.nextWrite", // It deletes only Secrets that the TalosCluster controls.
 	}},
 }
 
@@ -139,6 +139,8 @@ var proofs = []row{
 		"internal/decide/removal.removal.leaveBeforeReset",
 		"internal/decide/removal.removal.moveVirtualIP",
 		"internal/decide/removal.removal.record",
+		"internal/decide/restore.NextLost",
+		"internal/decide/restore.Restore.cleanUp",
 		"internal/decide/restore.Restore.recoverEtcd",
 		"internal/decide/restore.Restore.wipe",
 		"internal/decide/rotation.Next",
@@ -171,8 +173,9 @@ var outside = []row{
 var counts = []row{
 	{"apis/v1alpha1.TalosMachine.IsApprovedControlPlane", []string{
 		"internal/survey.CountApprovedControlPlanes", "internal/controller/talosmachine.removalWorkflow.Exempt",
-		"internal/ichorctl/view.chain.findControlPlane", // It shows which one makes the number even, and counts none.
-		"internal/ichorctl.printTalosctl",               // It selects the machine to bootstrap, and counts nothing.
+		"internal/ichorctl/view.chain.findControlPlane",                 // It shows which one makes the number even, and counts none.
+		"internal/controller/taloscluster.credentialsJob.pendingWrites", // It lists the endpoints of a talosconfig.
+		"internal/ichorctl.printTalosctl",                               // It selects the machine to bootstrap, and counts nothing.
 	}},
 	{"internal/survey.CountApprovedControlPlanes", []string{
 		"internal/disruption.Locker.AcquireDisruptiveLock", "internal/survey.Cache.ApprovedControlPlanes",

@@ -178,7 +178,8 @@ var layout = map[string]layer{
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
-	"internal/snapshotstore":   {imports: []string{"internal/decide/restore"}, never: both(noTalosAPI, noKubernetes)},
+	"internal/agefile":         {never: both(noTalosAPI, noKubernetes)},
+	"internal/snapshotstore":   {imports: []string{"internal/agefile", "internal/decide/restore"}, never: both(noTalosAPI, noKubernetes)},
 	"internal/kube/consistent": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/metrics":         {never: both(noTalosAPI, noReconcile)},
 	"internal/version":         {},
@@ -242,9 +243,10 @@ var layout = map[string]layer{
 	},
 	"internal/controller/taloscluster": {
 		imports: []string{
-			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/idle",
+			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/agefile", "internal/connect", "internal/controller/idle",
 			"internal/controller/wiring", "internal/decide/bootstrap", "internal/decide/deleteguard", "internal/decide/etcd",
-			"internal/decide/facts", "internal/decide/install", "internal/decide/rollout", "internal/decide/step",
+			"internal/decide/facts", "internal/decide/guard", "internal/decide/install", "internal/decide/restore",
+			"internal/decide/rollout", "internal/decide/step",
 			"internal/decide/upgrade", "internal/disruption", "internal/kube/clusterlock", "internal/kube/conditions",
 			"internal/kube/optimistic", "internal/kube/ratelimit", "internal/kube/requeue", "internal/kube/shard", "internal/metrics",
 			"internal/spec", "internal/survey", "internal/talos/machineconfig",
@@ -468,7 +470,8 @@ var layout = map[string]layer{
 	// What people run themselves. It asks machines what they are, and changes nothing on one.
 	"internal/ichorctl": {
 		imports: []string{
-			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/facts", "internal/decide/guard",
+			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/agefile", "internal/compat", "internal/connect",
+			"internal/decide/facts", "internal/decide/guard",
 			"internal/decide/operation", "internal/decide/restore", "internal/decide/step", "internal/decide/volume", "internal/eviction",
 			"internal/ichorctl/adopt", "internal/ichorctl/preview", "internal/ichorctl/scaffold", "internal/ichorctl/support",
 			"internal/ichorctl/ui", "internal/ichorctl/view", "internal/kube/optimistic", "internal/snapshotstore", "internal/spec",

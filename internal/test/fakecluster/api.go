@@ -324,12 +324,18 @@ func (a API) Recover(context.Context) error {
 				c.Violatedf("etcd begins on %s, and %s has data of another one", m.Name, o.Name)
 			}
 		}
-		if m.Snapshot == "" {
-			c.Violatedf("%s begins etcd without a snapshot", m.Name)
+		revision, err := kit.StartRevision([]byte(m.Snapshot))
+		if err != nil {
+			c.Violatedf("%s starts etcd without a valid snapshot: %v", m.Name, err)
 		}
 		if m.Rejects != "" {
 			m.Etcd = talos.Service{State: "Failed", Says: m.Rejects}
 			return
+		}
+		for _, o := range c.Machines {
+			if o == m || o.Member == 0 { // The other wiped machines get this data when they join.
+				o.Database.Revision = revision
+			}
 		}
 		stage := m.Stage
 		if m.ReplaceEtcd(); c.isDetailed() {

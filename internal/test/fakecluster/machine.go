@@ -186,7 +186,7 @@ func (m *Machine) advance() {
 	case Wiping:
 		m.Stage, m.Member, m.Snapshot, m.Boots = Booting, 0, "", m.Boots+1
 		m.Etcd, m.Database.Failed, m.Database.Foreign = talos.Service{State: m.EtcdStartState}, false, false
-		m.Database.OnRead, m.Database.unpublished = nil, false
+		m.Database.OnRead, m.Database.unpublished, m.OldCluster = nil, false, nil
 	case Rebooting:
 		m.boot()
 	case Booting, Running:

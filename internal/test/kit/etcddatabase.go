@@ -1,6 +1,7 @@
 package kit
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -24,8 +25,10 @@ type EtcdDatabase struct {
 	Revision uint64
 	// WrittenAt, if set, adds the Lease of an API server with that renewal time.
 	WrittenAt time.Time
-	// Members maps member IDs to names.
+	// Members maps member IDs to names. Default: one member.
 	Members map[uint64]string
+	// TokenID, if set, adds the Secret of a bootstrap token.
+	TokenID string
 }
 
 // File returns the database as a bbolt file with the buckets that etcd uses.
@@ -57,6 +60,9 @@ func (d EtcdDatabase) fill(tx *bbolt.Tx) error {
 	if err != nil {
 		return err
 	}
+	if d.Members == nil {
+		d.Members = map[uint64]string{1: "cp-1"}
+	}
 	for id, name := range d.Members {
 		if err := members.Put(fmt.Appendf(nil, "%x", id), fmt.Appendf(nil, `{"id":%d,"name":%q}`, id, name)); err != nil {
 			return err
@@ -73,6 +79,11 @@ func (d EtcdDatabase) fill(tx *bbolt.Tx) error {
 			return err
 		}
 	}
+	if d.TokenID != "" {
+		if err := d.put(keys, 2, "/registry/secrets/kube-system/bootstrap-token-"+d.TokenID, nil); err != nil {
+			return err
+		}
+	}
 	return d.put(keys, 0, "content", []byte(d.Content))
 }
 
@@ -81,4 +92,37 @@ func (d EtcdDatabase) put(keys *bbolt.Bucket, sub uint64, key string, value []by
 	revision := binary.BigEndian.AppendUint64(append(binary.BigEndian.AppendUint64(nil, d.Revision), '_'), sub)
 	entry := protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType), key)
 	return keys.Put(revision, protowire.AppendBytes(protowire.AppendTag(entry, 5, protowire.BytesType), value))
+}
+
+// StartRevision verifies a snapshot as Talos does before it recovers etcd, and returns the revision at which etcd starts from it.
+func StartRevision(snapshot []byte) (revision uint64, err error) {
+	data := snapshot[:max(len(snapshot)-sha256.Size, 0)]
+	if sum := sha256.Sum256(data); !bytes.Equal(sum[:], snapshot[len(data):]) {
+		return 0, errors.New("the snapshot has a wrong checksum")
+	}
+	f, err := os.CreateTemp("", "fake-etcd-")
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = os.Remove(f.Name()) }() // Only the revision is returned.
+	_, err = f.Write(data)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return 0, err
+	}
+	db, err := bbolt.Open(f.Name(), 0o600, &bbolt.Options{ReadOnly: true})
+	if err != nil {
+		return 0, err
+	}
+	err = db.View(func(tx *bbolt.Tx) (damage error) {
+		for err := range tx.Check() {
+			damage = errors.Join(damage, err)
+		}
+		latest, _ := tx.Bucket([]byte("key")).Cursor().Last()
+		revision = binary.BigEndian.Uint64(latest)
+		if meta := tx.Bucket([]byte("meta")); meta != nil && meta.Get([]byte("finishedCompactRev")) != nil {
+			revision = max(revision, binary.BigEndian.Uint64(meta.Get([]byte("finishedCompactRev"))))
+		}
+		return damage
+	})
+	return revision, errors.Join(err, db.Close())
 }

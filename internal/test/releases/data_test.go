@@ -219,8 +219,9 @@ func checkSnapshots(t *testing.T, data string) {
 	keys, err := snapshotstore.ParseKeys(nil, stored.Identity)
 	must(t, err)
 	keeper := snapshotstore.NewRepository(snapshotstore.Directory(filepath.Join(data, "store")), "prod", keys)
-	listed, err := keeper.List(t.Context())
+	listing, err := keeper.List(t.Context())
 	must(t, err)
+	listed := listing.Snapshots
 	slices.SortFunc(listed, func(a, b snapshotstore.Snapshot) int { return strings.Compare(a.Name, b.Name) })
 	if diff := cmp.Diff(stored.Snapshots, listed); diff != "" || len(listed) == 0 {
 		t.Errorf("snapshots: -stored, +listed:\n%s", diff)

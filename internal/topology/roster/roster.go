@@ -74,6 +74,7 @@ func Cluster(s topology.TalosTopologySpec) v1alpha1.TalosClusterParameters {
 		CertSANs:      s.CertSANs,
 		SecretsRef:    s.SecretsRef,
 		RestoreFrom:   s.RestoreFrom,
+		SkipRestoreOf: s.SkipRestoreOf,
 		Vars:          s.Vars,
 		ConfigPatches: s.ConfigPatches,
 		Rollout:       s.Rollout,

@@ -2346,7 +2346,7 @@ spec:
                 properties:
                   snapshot:
                     description: 'Snapshot is the name of the snapshot in the store.
-                      Default: the latest snapshot.'
+                      Default: the snapshot with the newest data.'
                     maxLength: 253
                     type: string
                 type: object
@@ -2515,8 +2515,9 @@ spec:
                 properties:
                   key:
                     default: secrets.yaml
-                    description: 'Key is the key in the Secret that contains the bundle,
-                      in YAML. Default: secrets.yaml.'
+                    description: |-
+                      Key is the key in the Secret that contains the bundle in YAML, or a file from `ichorctl export`. For an encrypted file, the Secret
+                      also needs the age identity in the key age.key. Default: secrets.yaml.
                     type: string
                   name:
                     description: Name is the name of the Secret. Required.
@@ -2529,7 +2530,8 @@ spec:
                     description: |-
                       TalosVersion is the Talos version that the cluster was originally created with, such as v1.9.0. The provider generates machine
                       configurations for that version, so newer defaults do not change the imported machines. Keep it when you upgrade Talos, because a
-                      change can reboot every machine. Default: detected from the running configuration.
+                      change can reboot every machine. Default: the version in a file from `ichorctl export`, or else detected from the running
+                      configuration.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:
@@ -2540,23 +2542,30 @@ spec:
                 x-kubernetes-validations:
                 - message: 'name must be set: the name of a Secret in the same namespace'
                   rule: has(self.name)
+              skipRestoreOf:
+                description: |-
+                  SkipRestoreOf confirms that etcd starts empty although the store has snapshots of this cluster ID. Set it to the name of the latest
+                  snapshot, which the condition ClusterReady shows. It does not cover later snapshots. Default: such a cluster is not bootstrapped.
+                maxLength: 512
+                type: string
               snapshots:
-                description: 'Snapshots schedules etcd snapshots. The provider config
-                  specifies where they are stored. Default: no scheduled snapshots.'
+                description: |-
+                  Snapshots schedules etcd snapshots. The provider config specifies where they are stored. Default: every six hours, if the provider
+                  config has a snapshot store.
                 properties:
                   keep:
                     default: 28
-                    description: 'Keep is the number of scheduled snapshots to retain,
-                      from 1 to 1000. Older ones are deleted after a new one is stored.
-                      Default: 28.'
+                    description: |-
+                      Keep is the number of automatic snapshots to retain, from 1 to 1000. It counts the scheduled snapshots, and those from upgrades and
+                      restores. Older ones are deleted after a new one is stored. Default: 28.
                     type: integer
                     x-kubernetes-validations:
                     - message: must be a number from 1 to 1000
                       rule: self >= 1 && self <= 1000
                   schedule:
                     description: |-
-                      Schedule is a cron expression: minute, hour, day of month, month, day of week. For example, "0 */6 * * *" is every six hours.
-                      Required.
+                      Schedule is a cron expression: minute, hour, day of month, month, day of week. Default: "0 */6 * * *", which is every six
+                      hours.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:
@@ -2572,9 +2581,6 @@ spec:
                     - message: must be the name of a time zone, such as Europe/Vienna
                       rule: self.matches('^[0-9A-Za-z_+/-]*$') && self != 'Local'
                 type: object
-                x-kubernetes-validations:
-                - message: schedule must be set, such as 0 */6 * * *
-                  rule: has(self.schedule)
               vars:
                 additionalProperties:
                   type: string
