@@ -36,6 +36,7 @@ func Parts() []Part {
 		},
 		{Name: "kubernetes-minor", Packages: []string{"./internal/test/faults"}, Tests: []string{"TestKubernetesMinor"}, Paths: environment},
 		{Name: "procedures", Packages: []string{"./internal/test/faults"}, Tests: []string{"TestProcedures"}, Paths: environment},
+		{Name: "restore", Packages: []string{"./internal/test/faults"}, Tests: []string{"TestRestore"}, Paths: environment},
 		race("controllers", "./internal/controller/talosmachine", "./internal/controller/taloscluster", "./internal/controller/talosoperation",
 			"./internal/controller/talosinventory", "./internal/ichorctl/...", "./cmd/provider"),
 		race("simulator", "./internal/test/simulator/..."),

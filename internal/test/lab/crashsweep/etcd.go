@@ -6,16 +6,19 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"filippo.io/age"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
@@ -175,6 +178,23 @@ func (s *sweep) stored(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if err := s.useStore(ctx); err != nil {
+		return err
+	}
+	return s.await(ctx, "the first automatic snapshot is stored", func(ctx context.Context) error {
+		c := &v1alpha1.TalosCluster{}
+		err := s.kube.Get(ctx, client.ObjectKey{Namespace: namespace, Name: clusterName}, c)
+		if got := c.GetCondition(v1alpha1.TypeBackedUp); err == nil && got.Reason != reasons.PKINotSaved {
+			return fmt.Errorf("BackedUp is %s: %s", got.Reason, got.Message)
+		}
+		return err
+	})
+}
+
+// storeKey lets the sweep decrypt the snapshots without code of the provider.
+var storeKey, _ = age.GenerateX25519Identity()
+
+func (s *sweep) useStore(ctx context.Context) error {
 	site := &v1alpha1.ClusterProviderConfig{}
 	if err := s.kube.Get(ctx, client.ObjectKey{Name: "default"}, site); err != nil || site.Spec.Snapshots != nil {
 		return err
@@ -182,6 +202,7 @@ func (s *sweep) stored(ctx context.Context) (err error) {
 	site.Spec.Snapshots = &v1alpha1.SnapshotStore{S3: &v1alpha1.SnapshotBucket{
 		Endpoint: "http://" + s.storeProxy.listener.Addr().String(), Bucket: bucket,
 	}}
+	site.Spec.Snapshots.Encryption = &v1alpha1.SnapshotEncryption{Recipients: []string{storeKey.Recipient().String()}}
 	site.Spec.Snapshots.S3.SecretRef.Namespace, site.Spec.Snapshots.S3.SecretRef.Name = metav1.NamespaceSystem, "snapshot-store"
 	return s.kube.Update(ctx, site)
 }
@@ -203,6 +224,9 @@ func (s *sweep) keptOne(ctx context.Context, a request) error {
 	if err != nil {
 		return err
 	}
+	if objects, err = decryptSnapshots(objects); err != nil {
+		return err
+	}
 	op := &v1alpha1.TalosOperation{}
 	if err := s.kube.Get(ctx, client.ObjectKey{Namespace: namespace, Name: s.operation()}, op); err != nil {
 		return err
@@ -211,6 +235,23 @@ func (s *sweep) keptOne(ctx context.Context, a request) error {
 		return fmt.Errorf("the store does not have the snapshot that the operation reports: %+v", got)
 	}
 	return errors.Join(wholeSnapshot(objects, s.operation()), probe.Untouched(ctx, s.lab.Fleet, "", a.From))
+}
+
+// decryptSnapshots returns the encrypted objects of a store in plain text, without the suffix .age.
+func decryptSnapshots(objects map[string][]byte) (map[string][]byte, error) {
+	plain := map[string][]byte{}
+	for name, data := range objects {
+		if name, isEncrypted := strings.CutSuffix(name, ".age"); isEncrypted {
+			r, err := age.Decrypt(bytes.NewReader(data), storeKey)
+			if err == nil {
+				plain[name], err = io.ReadAll(r)
+			}
+			if err != nil {
+				return nil, fmt.Errorf("cannot decrypt %s: %w", name, err)
+			}
+		}
+	}
+	return plain, nil
 }
 
 // wholeSnapshot wants one of an operation to be among the objects of a store. The last bytes of a snapshot are the sum of all others.

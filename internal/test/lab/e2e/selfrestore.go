@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"filippo.io/age"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -20,22 +19,16 @@ import (
 
 const snapshotBucket = "etcd-snapshots"
 
-// takeSnapshot configures an encrypted store, and creates one ConfigMap before a snapshot and another one after it.
+// takeSnapshot configures a store, and creates one ConfigMap before a snapshot and another one after it.
 func (s *selfManaged) takeSnapshot(ctx context.Context) error {
-	key, err := age.GenerateX25519Identity()
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(filepath.Join(s.workDir(), "age.key"), []byte(key.String()), 0o600); err != nil {
-		return err
-	}
-	_, err = s.shell(ctx, fmt.Sprintf(`kubectl create secret generic store --from-literal=accesskey=$AWS_ACCESS_KEY_ID \
+	_, err := s.shell(ctx, fmt.Sprintf(`kubectl create secret generic store --from-literal=accesskey=$AWS_ACCESS_KEY_ID \
   --from-literal=secretkey=$AWS_SECRET_ACCESS_KEY
-kubectl patch clusterproviderconfigs.ichor.maesh.dev default --type=merge -p 'spec: {snapshots: {encryption: {recipients: [%s]},
+kubectl patch clusterproviderconfigs.ichor.maesh.dev default --type=merge -p 'spec: {snapshots: {
   s3: {endpoint: %q, bucket: %s, prefix: fleet, secretRef: {namespace: default, name: store}}}}'
+kubectl wait talostopology/prod --for=condition=BackedUp --timeout=3m
 kubectl create configmap before
 ichorctl operation run EtcdSnapshot --of=prod --name=snapshot --wait
-kubectl create configmap after`, key.Recipient(), s.store.Endpoint, snapshotBucket))
+kubectl create configmap after`, s.store.Endpoint, snapshotBucket))
 	return err
 }
 
@@ -68,7 +61,6 @@ func (s *selfManaged) restore(ctx context.Context) error {
 			s.lab.Kubeconfig = filepath.Join(s.workDir(), "recovery", "kubeconfig") // The step has exported it.
 			return s.awaitOutdatedLeader(ctx)
 		},
-		func(context.Context) error { return s.crossplane.KillCore() }, // Core has no pod that the next step could delete.
 		func(ctx context.Context) error { return s.follow(ctx, steps[3:]) },
 		s.until("the provider has observed the restored cluster", s.isRestored),
 		func(ctx context.Context) error { return lab.Pause(ctx, 2*poll) },
