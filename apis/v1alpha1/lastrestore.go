@@ -12,8 +12,10 @@ import (
 type LastRestore struct {
 	// At is when etcd was bootstrapped from the snapshot.
 	At metav1.Time `json:"at"`
-	// LostMembers are the etcd member IDs of the machines that the restore did not wipe. The provider wipes them if they return.
+	// LostMembers are the etcd member IDs of the machines that the restore did not wipe.
 	LostMembers []uint64 `json:"lostMembers,omitempty"`
+	// WipeOnReturn is true if the user has confirmed a plan that wipes those machines if they return.
+	WipeOnReturn bool `json:"wipeOnReturn,omitempty"`
 }
 
 // LastRestore returns the record of the last restore. It is zero if there is none.

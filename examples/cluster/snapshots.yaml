@@ -3,7 +3,7 @@
 apiVersion: v1
 kind: Secret
 metadata:
-  namespace: default
+  namespace: crossplane-system
   name: snapshot-store
 stringData:
   accesskey: CHANGE-ME
@@ -22,7 +22,7 @@ spec:
     s3:
       endpoint: https://s3.example.org
       bucket: etcd-snapshots
-      secretRef: {namespace: default, name: snapshot-store}
+      secretRef: {namespace: crossplane-system, name: snapshot-store}
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosOperation

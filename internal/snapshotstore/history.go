@@ -28,7 +28,7 @@ func (k *Repository) Prepare(ctx context.Context, s Snapshot, now time.Time) (*D
 	switch {
 	case db.Damage != "":
 		err = fmt.Errorf("the database in snapshot %q is damaged: %s", s.Name, db.Damage)
-	case s.File != "" && k.keys.tokenID != "" && len(db.tokenIDs) > 0 && !slices.Contains(db.tokenIDs, k.keys.tokenID):
+	case s.File != "" && k.keys.tokenID != "" && !slices.Contains(db.tokenIDs, k.keys.tokenID):
 		err = fmt.Errorf("snapshot %q belongs to another cluster: it does not have the bootstrap token of this cluster", s.Name)
 	default:
 		err = db.Raise(restore.FirstRevision(now, highest))

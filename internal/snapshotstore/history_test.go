@@ -248,11 +248,11 @@ func TestEarlierSeries(t *testing.T) {
 	all := []Snapshot{
 		{Name: "a-prod-snapshot-29985000"},
 		{Name: "b-nightly"},
-		{Name: "c-prod-snapshot-1799000000"},
+		{Name: "c-prod-snapshot-20270105"},
 		{Name: "d", Series: Automatic},
 	}
 	for i, s := range all {
-		s.Rotates, s.TakenAt, s.Revision = true, time.Unix(int64(i), 0), 1
+		s.Rotates, s.TakenAt, s.Revision = true, time.Unix(29985000*60+int64(i), 0), 1
 		if _, err := keeper.Take(t.Context(), s, sends(kit.EtcdSnapshot("data"))); err != nil {
 			t.Fatal(err)
 		}

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"regexp"
 	"slices"
+	"strconv"
+	"strings"
+	"time"
 
 	"github.com/maesh/provider-ichor/internal/decide/restore"
 )
@@ -22,14 +24,23 @@ const (
 	Requested Series = "requested"
 )
 
-var automaticName = regexp.MustCompile(`-snapshot-\d{8}$`)
+// hasAutomaticName reports whether the name ends with the minute at which the snapshot was due, and not with a date, for example.
+func (s Snapshot) hasAutomaticName() bool {
+	const marker, year = "-snapshot-", 365 * 24 * time.Hour
+	i := strings.LastIndex(s.Name, marker)
+	if i < 0 {
+		return false
+	}
+	minute, err := strconv.ParseInt(s.Name[i+len(marker):], 10, 32)
+	return err == nil && s.TakenAt.Sub(time.Unix(minute*60, 0)).Abs() < year
+}
 
 // series returns the series of a snapshot, or an empty value if it is never pruned. Earlier releases recorded only that it rotates.
 func (s Snapshot) series() Series {
 	switch {
 	case s.Series != "" || !s.Rotates:
 		return s.Series
-	case automaticName.MatchString(s.Name):
+	case s.hasAutomaticName():
 		return Automatic
 	}
 	return Requested

@@ -200,7 +200,7 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 		f.Teardown, f.SelfManaged = o.cluster.TearingDown(), o.cluster.Status.AtProvider.SelfManaged
 		f.Bootstrapped = strings.ToLower(o.cluster.GetAnnotations()[v1alpha1.AnnotationBootstrapped])
 		f.Restored = o.cluster.GetAnnotations()[v1alpha1.AnnotationRestored]
-		f.RestoredAt, f.LostMembers = lastRestore(o.cluster)
+		f.RestoredAt, f.LostMembers, f.WipesLost = lastRestore(o.cluster)
 		lock := o.cluster.Status.AtProvider.Disruption
 		f.Restoring = lock != nil && lock.For == string(v1alpha1.OperationRestore)
 		f.BootstrapBoot = o.cluster.GetAnnotations()[v1alpha1.AnnotationBootstrapBoot]
@@ -209,12 +209,12 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 }
 
 // lastRestore treats an unreadable record like a restore by an earlier provider version, which has none.
-func lastRestore(c *v1alpha1.TalosCluster) (at time.Time, lost []facts.MemberID) {
+func lastRestore(c *v1alpha1.TalosCluster) (at time.Time, lost []facts.MemberID, wipes bool) {
 	r, _ := c.LastRestore()
 	for _, id := range r.LostMembers {
 		lost = append(lost, facts.MemberID(id))
 	}
-	return r.At.Time, lost
+	return r.At.Time, lost, r.WipeOnReturn
 }
 
 // markChecksUnknown records why the rollout checks cannot be evaluated, if the cluster has any.

@@ -113,6 +113,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	c.Status.AtProvider.Rollout = r.observation(c, e.clock.Now())
 	r.recordMetrics(c)
 	e.setConditions(c, transitioningCondition(approved), etcdHealthyCondition(h), r.condition(), ready)
+	e.requestManifests(c, r)
 	if c.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue || h.voters < approved || approved != f.ApprovedControlPlanes() ||
 		r.Active {
 		// Requeue sooner while the cluster is changing, or if the survey is older than the event that triggered this reconcile.

@@ -29,7 +29,7 @@ type job interface {
 	run(ctx context.Context, c *v1alpha1.TalosCluster) (time.Duration, error)
 }
 
-// A jobReconciler runs one job for each cluster that has a PKI and is not being deleted.
+// A jobReconciler runs one job for each cluster that has a PKI and is not being torn down. A refused deletion can last indefinitely.
 type jobReconciler struct {
 	kube client.Client
 	job  job
@@ -39,7 +39,7 @@ func (r jobReconciler) Reconcile(ctx context.Context, req reconcile.Request) (re
 	ctx, cancel := context.WithTimeout(ctx, survey.ReconcileTimeout)
 	defer cancel()
 	c := &v1alpha1.TalosCluster{}
-	if err := r.kube.Get(ctx, req.NamespacedName, c); err != nil || meta.WasDeleted(c) || c.Status.AtProvider.ClusterID == "" {
+	if err := r.kube.Get(ctx, req.NamespacedName, c); err != nil || c.TearingDown() || c.Status.AtProvider.ClusterID == "" {
 		return reconcile.Result{}, client.IgnoreNotFound(err)
 	}
 	before := c.Status.DeepCopy()

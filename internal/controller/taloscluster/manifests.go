@@ -51,9 +51,16 @@ func nextManifests(c *v1alpha1.TalosCluster, f facts.Cluster) upgrade.ManifestAc
 // mayNeedManifests selects the clusters whose status shows that the job may have work.
 func mayNeedManifests(c *v1alpha1.TalosCluster) bool {
 	lock := c.Status.AtProvider.Disruption
-	return c.GetCondition(v1alpha1.TypeRolledOut).Reason == reasons.UpdatingManifests ||
-		(lock != nil && lock.For == manifestsHolder(c).Purpose) ||
+	return (lock != nil && lock.For == manifestsHolder(c).Purpose) ||
 		c.GetCondition(v1alpha1.TypeManifestsApplied).Status == corev1.ConditionFalse
+}
+
+// requestManifests starts the job if it has work and is not running.
+func (e *external) requestManifests(c *v1alpha1.TalosCluster, r rolloutStatus) {
+	if r.awaitsManifests && !mayNeedManifests(c) {
+		e.setConditions(c, conditions.New(v1alpha1.TypeManifestsApplied, corev1.ConditionFalse, reasons.RollingOut,
+			"Updating CoreDNS and kube-proxy"))
+	}
 }
 
 func (j manifestsJob) run(ctx context.Context, c *v1alpha1.TalosCluster) (time.Duration, error) {

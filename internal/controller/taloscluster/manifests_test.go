@@ -7,10 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
@@ -74,6 +72,15 @@ func TestManifests(t *testing.T) {
 		"First": {reason: "What people have changed before is left.", want: now, seen: running()},
 		"Same":  {reason: "It is done once.", is: now, want: now, seen: running()},
 		"Other": {reason: "All machines run other versions.", is: earlier, want: now, seen: running(), of: []string{"cp-1"}},
+		"DeadWorker": {
+			reason: "A machine that is down does not delay the update.", is: earlier, want: now, of: []string{"cp-1"},
+			seen: running(func(f *facts.Cluster) {
+				f.Machines = append(f.Machines, facts.Machine{
+					Name: "w-1", Role: facts.Worker, Approved: true, Joined: "uuid-w-1", Node: facts.Of(facts.Node{Exists: true}),
+					Config: facts.Config{Pending: true},
+				})
+			}),
+		},
 		"Underway": {
 			reason: "Kubelets and nodes may need what is there now.", is: earlier, want: earlier, seen: running(pending),
 		},
@@ -104,7 +111,7 @@ func TestManifests(t *testing.T) {
 			j := manifestsJob{kube: w.api, cache: e.cache, locks: e.locks, runner: e.runner, clock: w.clock, record: e.record}
 			j.open = func(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Clients, error) { return a, nil }
 			c := w.cluster(t.Context())
-			c.SetConditions(xpv2.Condition{Type: v1alpha1.TypeRolledOut, Reason: reasons.UpdatingManifests})
+			e.requestManifests(c, rolloutOf(tc.seen, c, nil))
 			_, err := j.run(t.Context(), c)
 			if do := e.firstManifestsTask(c, tc.seen); do != nil && err == nil {
 				_, err = do(t.Context(), c)

@@ -22,6 +22,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/metrics"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/spec"
 )
 
@@ -44,7 +45,7 @@ type snapshotJob struct {
 
 // A backup is the observed state of the two things that a rebuild needs.
 type backup struct {
-	// recorded is when the latest snapshot was taken, or else when the cluster was created. isStored is true if the store has that snapshot.
+	// recorded is when the latest snapshot was taken, or else when the cluster was created. isStored is true if that snapshot can be read.
 	recorded time.Time
 	isStored bool
 	// due is when the next snapshot is due. It is zero if there is no store or no etcd.
@@ -92,7 +93,7 @@ func (j snapshotJob) observe(ctx context.Context, c *v1alpha1.TalosCluster) back
 		if err == nil {
 			err = store.CheckKey(ctx, s)
 		}
-		if b.isStored = err == nil; !errors.Is(err, fs.ErrNotExist) {
+		if b.isStored = err == nil; !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, snapshotstore.ErrNoKey) {
 			b.err = err
 		}
 	}

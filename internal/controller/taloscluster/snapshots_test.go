@@ -20,7 +20,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
-// TestSnapshots follows the default schedule through a stalled, a canceled and a lost snapshot.
+// TestSnapshots follows the default schedule through a stalled, a canceled, a lost and an undecryptable snapshot.
 func TestSnapshots(t *testing.T) {
 	w := newWorld(t, newCluster(func(c *v1alpha1.TalosCluster) { c.SetCreationTimestamp(metav1.NewTime(testNow)) }))
 	data, _ := bundle(t, 0)
@@ -74,7 +74,21 @@ func TestSnapshots(t *testing.T) {
 	expect(0, 3, reasons.NoSnapshot)
 	meta.RemoveAnnotations(c, meta.AnnotationKeyReconciliationPaused)
 	expect(0, 4, reasons.NoSnapshot)
+
+	w.clock.Step(time.Minute)
+	keys, err := snapshotstore.Keys{}.WithBundle(lostBundle{})
+	must(t, err)
+	store = snapshotstore.NewRepository(snapshotstore.Directory(dir), "prod", keys)
+	finish(v1alpha1.OperationSucceeded)
+	expect(0, 4, reasons.SnapshotCurrent)
+	store = snapshotstore.NewRepository(snapshotstore.Directory(dir), "prod", snapshotstore.Keys{})
+	expect(0, 5, reasons.NoSnapshot)
 }
+
+type lostBundle struct{}
+
+func (lostBundle) EncryptionSecret() string { return "lost" }
+func (lostBundle) BootstrapTokenID() string { return "lost" }
 
 func must(t *testing.T, err error) {
 	t.Helper()

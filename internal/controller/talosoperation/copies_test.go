@@ -211,7 +211,8 @@ func TestRestorePlanStatesAge(t *testing.T) {
 	}
 	w.change(func(op *v1alpha1.TalosOperation) { op.Spec.Paused = false })
 	w.until("it has succeeded", w.is(v1alpha1.OperationSucceeded))
-	if last, err := w.cluster().LastRestore(); err != nil || last.At.IsZero() || !slices.Equal(last.LostMembers, []uint64{0xa3}) {
+	if last, err := w.cluster().LastRestore(); err != nil || last.At.IsZero() || !last.WipeOnReturn ||
+		!slices.Equal(last.LostMembers, []uint64{0xa3}) {
 		t.Errorf("the record of the restore is %+v, %v", last, err)
 	}
 }

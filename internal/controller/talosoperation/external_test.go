@@ -23,6 +23,7 @@ func (b bundle) BootstrapTokenID() string { return string(b) }
 func TestRestoreVerifiesSnapshot(t *testing.T) {
 	own, _ := kit.EtcdDatabase{Content: "taken with talosctl", Revision: 5, TokenID: "id"}.Snapshot()
 	other, _ := kit.EtcdDatabase{Revision: 5, TokenID: "other"}.Snapshot()
+	plain, _ := kit.EtcdDatabase{Revision: 5}.Snapshot()
 	for name, tc := range map[string]struct {
 		// file is put into the store by a user. Otherwise, the cluster with the keys of storedBy has taken the snapshot.
 		file      []byte
@@ -34,6 +35,7 @@ func TestRestoreVerifiesSnapshot(t *testing.T) {
 		"Truncated":          {file: own[:len(own)-1], want: "is corrupt"},
 		"NoDatabase":         {file: kit.EtcdSnapshot("text"), want: "is damaged"},
 		"FileOfOtherCluster": {file: other, want: "belongs to another cluster"},
+		"FileWithoutToken":   {file: plain, want: "belongs to another cluster"},
 		"OtherClusterID":     {storedBy: "id", clusterID: "other", want: "belongs to the cluster with ID"},
 		"OtherKey":           {storedBy: "other", clusterID: "id", want: "cannot decrypt"},
 		"Missing":            {want: "cannot find"},

@@ -246,7 +246,7 @@ func (p *reconcileState) recordRecoveryMachine(
 ) error {
 	live, _ := m.Live.Get()
 	boot, _ := live.BootID.Get()
-	last := v1alpha1.LastRestore{At: metav1.NewTime(p.clock.Now())}
+	last := v1alpha1.LastRestore{At: metav1.NewTime(p.clock.Now()), WipeOnReturn: len(lost) > 0}
 	for _, id := range lost {
 		last.LostMembers = append(last.LostMembers, uint64(id))
 	}

@@ -56,6 +56,8 @@ type Cluster struct {
 	// RestoredAt is when that happened, or zero if it is not recorded. LostMembers are the etcd members that the restore did not wipe.
 	RestoredAt  time.Time
 	LostMembers []MemberID
+	// WipesLost is true if the user has consented to a wipe of the lost members when they return.
+	WipesLost bool
 	// Restoring is true if the cluster status shows that an EtcdRestore holds the lock. It may be stale, so only messages use it.
 	Restoring bool
 

@@ -11,11 +11,12 @@ import (
 )
 
 // NextLost returns the step that wipes a control plane which the last restore has listed as lost, and which has returned with its old etcd
-// data. The list is the user's consent. The machine then joins the restored cluster.
+// data. The machine then joins the restored cluster.
 func NextLost(f facts.Cluster) step.Decision {
 	for _, m := range f.Machines {
 		t := step.NewTarget(f, m)
-		if !hasReturned(t) || t.Busy() || guard.Identity(f, m.ID) != nil || guard.Policy(m, facts.Update) != nil || guard.Suspended(f) != nil {
+		if !f.WipesLost || !hasReturned(t) || t.Busy() || guard.Identity(f, m.ID) != nil ||
+			guard.Policy(m, facts.Update) != nil || guard.Suspended(f) != nil {
 			continue
 		}
 		return t.Act(step.WipeData, "Wiping the etcd and pod data on %s, which was listed as lost in the last restore", m.Name)

@@ -61,8 +61,8 @@ type Restore struct {
 	RecoveryMachine facts.MachineID
 	RecoveryBootID  string
 	At              time.Time
-	// Stopped is true if the user has canceled the restore. It has an effect before the first wipe, and after etcd has failed to start from
-	// the snapshot, so that another restore can follow. In between, canceling would leave the cluster without etcd.
+	// Stopped is true if the user has canceled the restore. It has an effect before the first wipe, after etcd has failed to start from
+	// the snapshot, and after all members have joined. In between, canceling would leave the cluster without etcd.
 	Stopped bool
 	// Behind explains why the Kubernetes API does not serve the whole snapshot yet, or is empty.
 	Behind string
@@ -97,13 +97,17 @@ func Steps(f facts.Cluster, r Restore) []string {
 	case r.Planned.Name != "":
 		from += fmt.Sprintf(", at least as recent as %s (%s)", r.Planned.Name, data)
 	}
-	return []string{
+	steps := []string{
 		"copy the etcd data of " + strings.Join(wiped, ", ") + " to the snapshot store", from, "acquire the lock",
 		"wipe EPHEMERAL on " + strings.Join(wiped, ", ") + ": etcd data, pod data, and user volumes of the type directory",
 		"bootstrap a new etcd cluster from the snapshot on one of them: all later writes are lost",
 		"wait for the other control planes to join as voters",
 		"delete the Nodes of the machines that were removed after the snapshot",
 	}
+	if len(r.LostMembers(f)) > 0 {
+		steps = append(steps, "later, wipe EPHEMERAL on each lost machine that returns with its old etcd data")
+	}
+	return steps
 }
 
 // LostMembers returns the etcd members of the machines that the restore does not wipe.
@@ -238,6 +242,9 @@ func Next(f facts.Cluster, r Restore) step.Decision {
 // cleanUp deletes the Nodes that have returned with the snapshot. It keeps a Node whose name another machine now has, because a running
 // kubelet does not register its Node again.
 func (r Restore) cleanUp(f facts.Cluster, planes []facts.Machine) step.Decision {
+	if r.Stopped {
+		return step.Done{}
+	}
 	if r.Behind != "" {
 		return wait("etcd is serving again, but the Kubernetes API does not serve the whole snapshot yet: %s. If this persists, check "+
 			"the API server logs", r.Behind)

@@ -57,6 +57,9 @@ func Newest(candidates []Candidate) []Candidate {
 	})
 	var newest []Candidate
 	for _, c := range usable {
+		if latest := c.TakenAt.Add(clockTolerance); c.WrittenAt.After(latest) { // The clock of a control plane was far ahead.
+			c.WrittenAt = latest
+		}
 		if !slices.ContainsFunc(newest, func(earlier Candidate) bool { return isOutdated(c, earlier) }) {
 			newest = append(slices.DeleteFunc(newest, func(earlier Candidate) bool { return supersedes(c, earlier) }), c)
 		}

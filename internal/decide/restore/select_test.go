@@ -52,6 +52,10 @@ func TestSelect(t *testing.T) {
 			refusal: "nightly (data from " + ago(day).Format(time.RFC3339) + ", 1d0h0m old, revision 50), cp-1 (data from " +
 				ago(12*time.Minute).Format(time.RFC3339) + ", 12m old, revision 10).",
 		},
+		"ClockWasAhead": {
+			candidates: []Candidate{survivor("cp-1", 99, 0), {Name: "ahead", TakenAt: ago(day), WrittenAt: ago(-9 * day), Revision: 50, IsServing: true}},
+			want:       "cp-1",
+		},
 		"WrongClock":      {candidates: []Candidate{survivor("cp-1", 99, 21*day), nightly}, refusal: "cp-1"},
 		"RevisionUnknown": {candidates: []Candidate{survivor("cp-1", 10, 21*day), {Name: "offline", TakenAt: ago(day)}}, refusal: "21d0h0m old"},
 		"OlderUnknown":    {candidates: []Candidate{survivor("cp-1", 10, 0), {Name: "offline", TakenAt: ago(day)}}, want: "cp-1"},
