@@ -1,6 +1,7 @@
 package crossplane
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -26,7 +27,9 @@ func (r *packageRuntime) identify(
 	dir string,
 	template appsv1.DeploymentSpec,
 ) error {
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: rev.GetName()}}
+	pod := &template.Template.Spec
+	pod.ServiceAccountName = cmp.Or(pod.ServiceAccountName, rev.GetName())
+	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: pod.ServiceAccountName}}
 	content, err := kubeconfigFor(ctx, r.kube, r.o.Config, account)
 	if err != nil {
 		return err
@@ -70,7 +73,7 @@ func deploymentFor(rev client.Object, template appsv1.DeploymentSpec) *appsv1.De
 	pod := &spec.Template
 	pod.Labels = map[string]string{pkgv1.LabelRevision: rev.GetName(), label: rev.GetLabels()[pkgv1.LabelParentPackage]}
 	pod.Annotations = map[string]string{"simulator.ichor.maesh.dev/stop": "never"} // The podRunner deletes a pod when its process has ended.
-	pod.Spec.ServiceAccountName, spec.Selector = rev.GetName(), &metav1.LabelSelector{MatchLabels: pod.Labels}
+	spec.Selector = &metav1.LabelSelector{MatchLabels: pod.Labels}
 	if len(pod.Spec.Containers) == 0 {
 		pod.Spec.Containers = []corev1.Container{{Name: "package-runtime"}}
 	}

@@ -149,10 +149,14 @@ func (r *packageRuntime) deploymentTemplate(ctx context.Context, rev pkgv1.Packa
 	}
 	config := &pkgv1beta1.DeploymentRuntimeConfig{}
 	err := r.kube.Get(ctx, client.ObjectKey{Name: ref.Name}, config)
+	var spec appsv1.DeploymentSpec
 	if t := config.Spec.DeploymentTemplate; t != nil && t.Spec != nil {
-		return *t.Spec, nil
+		spec = *t.Spec
 	}
-	return appsv1.DeploymentSpec{}, client.IgnoreNotFound(err)
+	if t := config.Spec.ServiceAccountTemplate; t != nil && t.Metadata != nil && t.Metadata.Name != nil {
+		spec.Template.Spec.ServiceAccountName = *t.Metadata.Name
+	}
+	return spec, client.IgnoreNotFound(err)
 }
 
 // configure applies the arguments, the environment and the volume mounts of a DeploymentRuntimeConfig.
