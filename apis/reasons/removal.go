@@ -20,6 +20,8 @@ const (
 	Reset = "Reset"
 	// DeleteNode means that the machine's Node was deleted.
 	DeleteNode = "DeleteNode"
+	// DeleteClaims means that the claims of the machine's expendable local volumes were deleted.
+	DeleteClaims = "DeleteClaims"
 	// Release means that the removal is complete, except for releasing the cluster lock.
 	Release = "Release"
 	// Removed means that the machine was removed from its cluster.
@@ -110,6 +112,10 @@ const (
 	VolumeNotFound = "VolumeNotFound"
 	// VolumesUnknown means that the volumes of the machine cannot be read, so that the effect of a reset is unknown.
 	VolumesUnknown = "VolumesUnknown"
+	// LocalVolumes means that the Node has bound PersistentVolumes whose data would be lost. reset.expendableVolumes does not list them.
+	LocalVolumes = "LocalVolumes"
+	// WaitingForWorkloads means that a pod that may need the data of a local volume on the Node is not ready.
+	WaitingForWorkloads = "WaitingForWorkloads"
 	// DuplicateMachine means that two TalosMachines refer to the same machine.
 	DuplicateMachine = "DuplicateMachine"
 	// SelfManaged means that the action would stop the provider halfway, because it runs in this cluster. It is also a reason of
@@ -144,5 +150,7 @@ func Refusals() []string {
 		VolumeNotListed,
 		VolumeNotFound,
 		VolumesUnknown,
+		LocalVolumes,
+		WaitingForWorkloads,
 	}
 }

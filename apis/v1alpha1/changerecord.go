@@ -49,6 +49,11 @@ type ChangeRecord struct {
 	// NodeBefore is the state of the Node before the change: Ready, NotReady or Unreachable. The change fails only if the Node ends up in a
 	// worse state. If it is empty, the Node must be Ready.
 	NodeBefore string `json:"nodeBefore,omitempty"`
+	// WorkedBefore has the format of the same field in the status of an operation.
+	WorkedBefore string `json:"workedBefore,omitempty"`
+	// Postponements counts the drains that have timed out in a row. Blockers lists the pods that remained, separated by commas.
+	Postponements int    `json:"postponements,omitempty"`
+	Blockers      string `json:"blockers,omitempty"`
 	// Outcome is the result of the change. It is empty while the change is in progress.
 	Outcome ChangeOutcome `json:"outcome,omitempty"`
 	// Retry is the value of AnnotationRetry when the change was sent.

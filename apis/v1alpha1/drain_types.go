@@ -6,14 +6,14 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // created after it are ignored, because they would be scheduled to the Node again.
 type MachineDrain struct {
 	// Timeout is how long a drain may run before it is reported as stuck. The provider keeps retrying and never forces an eviction. During a
-	// rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
+	// rollout, a worker that times out is uncordoned and retried after the other workers, with a growing delay. Default: 10m.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$') && duration(self) > duration('0s')",message="must be a positive duration, such as 10m or 1h30m"
 	Timeout *metav1.Duration `json:"timeout,omitempty"`
 
 	// AfterTimeout is the action when the drain for a reboot, an upgrade or a rollback times out. Wait keeps draining. Proceed restarts the
-	// machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns always
-	// wait. Default: Wait.
+	// machine with the remaining pods, unless an etcd check or a hold blocks it. Removals, resets and shutdowns always wait.
+	// Default: Wait.
 	// +optional
 	// +kubebuilder:validation:MaxLength=32
 	// +kubebuilder:validation:XValidation:rule="self in ['Wait', 'Proceed']",message="must be Wait or Proceed"

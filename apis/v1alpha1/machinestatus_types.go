@@ -47,6 +47,10 @@ type TalosMachineObservation struct {
 	// +optional
 	// +listType=atomic
 	Volumes []VolumeObservation `json:"volumes,omitempty"`
+	// LocalVolumes lists the bound PersistentVolumes that the Node had when the provider last checked a removal of the machine.
+	// +optional
+	// +listType=atomic
+	LocalVolumes []LocalVolume `json:"localVolumes,omitempty"`
 	// NodeName is the name of the machine's Kubernetes Node.
 	// +optional
 	NodeName string `json:"nodeName,omitempty"`
@@ -204,6 +208,9 @@ type MachineConfigObservation struct {
 	// are then applied before the upgrade, because they may contain the registry settings.
 	// +optional
 	PullFailed string `json:"pullFailed,omitempty"`
+	// OnlyAPIServer is true if a change waits because no other control plane serves the Kubernetes API. The others are then changed first.
+	// +optional
+	OnlyAPIServer bool `json:"onlyAPIServer,omitempty"`
 	// Changed is when the machine last became healthy after a configuration change or an upgrade.
 	// +optional
 	Changed *metav1.Time `json:"changed,omitempty"`

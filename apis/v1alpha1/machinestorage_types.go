@@ -73,3 +73,11 @@ type VolumeObservation struct {
 	// +optional
 	Error string `json:"error,omitempty"`
 }
+
+// A LocalVolume is a bound PersistentVolume whose data is on one machine.
+type LocalVolume struct {
+	// Name is the name of the PersistentVolume.
+	Name string `json:"name"`
+	// Claim is its PersistentVolumeClaim, as namespace/name.
+	Claim string `json:"claim"`
+}

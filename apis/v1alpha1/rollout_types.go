@@ -50,6 +50,15 @@ type Rollout struct {
 	// +kubebuilder:validation:MaxItems=16
 	Windows []RolloutWindow `json:"windows,omitempty"`
 
+	// IgnoreDaemonSets lists the DaemonSets that do not count toward the health of a machine, as `<namespace>/<name>` or `<namespace>/*`.
+	// Every other DaemonSet that has a ready pod on a Node before a change or a reboot must have one again afterward. Default: none.
+	// +optional
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MaxLength=317
+	// +kubebuilder:validation:items:XValidation:rule="self.matches('^[-0-9a-z]+/([-0-9a-z.]+|[*])$')",message="must be a namespace and a name, such as monitoring/node-exporter or monitoring/*"
+	IgnoreDaemonSets []string `json:"ignoreDaemonSets,omitempty"`
+
 	// Checks lists conditions that must be true in the workload cluster before a change starts on a machine, for example that a storage
 	// system is healthy. Default: none.
 	// +optional

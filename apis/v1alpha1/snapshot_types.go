@@ -189,6 +189,10 @@ type SnapshotObservation struct {
 	Size int64 `json:"size"`
 	// SHA256 is the SHA-256 checksum of the etcd database in the snapshot.
 	SHA256 string `json:"sha256"`
+	// LocalVolumes describes the local PersistentVolumes of the control planes at that time. A restore plan shows it while the Kubernetes
+	// API is down.
+	// +optional
+	LocalVolumes string `json:"localVolumes,omitempty"`
 }
 
 // LastSnapshot returns the latest stored etcd snapshot, or nil if there is none.

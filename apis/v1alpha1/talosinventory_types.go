@@ -77,7 +77,7 @@ type TalosInventorySpec struct {
 }
 
 // InventoryState is the availability of an inventory machine.
-// +kubebuilder:validation:Enum=Free;NotApproved;Taken;Unreachable;NotBlank;Refused
+// +kubebuilder:validation:Enum=Free;NotApproved;Taken;Unreachable;NotBlank;Refused;Reserved
 type InventoryState string
 
 // Inventory machine states.
@@ -86,6 +86,8 @@ const (
 	InventoryFree InventoryState = "Free"
 	// InventoryNotApproved means that the machine is in maintenance mode but is not approved.
 	InventoryNotApproved InventoryState = "NotApproved"
+	// InventoryReserved means that the machine is available only to its last cluster, because it has kept volumes of that cluster.
+	InventoryReserved InventoryState = "Reserved"
 	// InventoryTaken means that a TalosMachine exists for the machine.
 	InventoryTaken InventoryState = "Taken"
 	// InventoryUnreachable means that the machine does not respond.
@@ -125,6 +127,7 @@ type InventoryMachineStatus struct {
 	//
 	//   - Free: approved, in maintenance mode and available.
 	//   - NotApproved: in maintenance mode, but not approved.
+	//   - Reserved: available only to the cluster in lastCluster, because it has kept volumes of that cluster.
 	//   - Taken: in use by a TalosMachine.
 	//   - Unreachable: does not respond.
 	//   - NotBlank: not in maintenance mode.
@@ -136,6 +139,13 @@ type InventoryMachineStatus struct {
 	// TakenBy is the TalosMachine that uses this machine, as namespace/name.
 	// +optional
 	TakenBy string `json:"takenBy,omitempty"`
+	// KeptVolumes lists the Talos volumes whose data survives the removal of the machine from its last cluster.
+	// +optional
+	// +listType=atomic
+	KeptVolumes []string `json:"keptVolumes,omitempty"`
+	// LastCluster is the cluster that those volumes belong to, as namespace/name.
+	// +optional
+	LastCluster string `json:"lastCluster,omitempty"`
 	// UUID is the SMBIOS UUID that the machine reports.
 	// +optional
 	UUID string `json:"uuid,omitempty"`

@@ -227,6 +227,15 @@ type MachineReset struct {
 	// +kubebuilder:validation:items:XValidation:rule="self in ['META', 'STATE', 'EPHEMERAL', 'IMAGECACHE', 'ETCD', 'CRI', 'KUBELET', 'LOG'] || self.matches('^[ursxe]-[0-9A-Za-z]([-0-9A-Za-z]*[0-9A-Za-z])?$')",message="must be the label of a Talos volume (META, STATE, EPHEMERAL, IMAGECACHE, ETCD, CRI, KUBELET or LOG) or of your own volume, such as u-data"
 	Wipe []string `json:"wipe,omitempty"`
 
+	// ExpendableVolumes names the local PersistentVolumes whose data may be destroyed with the machine. The entry `*` stands for all of
+	// them. Any other bound volume on the Node blocks a removal, a reset and a reinstall. A removal deletes the claims of expendable
+	// volumes, so that their pods can start elsewhere. Default: none.
+	// +optional
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=512
+	// +kubebuilder:validation:items:MaxLength=253
+	ExpendableVolumes []string `json:"expendableVolumes,omitempty"`
+
 	// Disposable states that the machine and its disks are destroyed after the TalosMachine is deleted, as for a VM. A reachable machine is
 	// still reset, but the removal does not wait for maintenance mode, and an unreachable machine needs no accept-unwiped-disk annotation.
 	// A TalosMachineClass with destroysDisk sets it. Default: false.

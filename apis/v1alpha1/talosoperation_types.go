@@ -268,6 +268,10 @@ type OperationTurn struct {
 	// Node is at least in that state again. If it is empty, the Node must be Ready.
 	// +optional
 	NodeBefore string `json:"nodeBefore,omitempty"`
+	// WorkedBefore lists the parts that must work again before the operation continues, separated by commas: each DaemonSet that had a
+	// ready pod on the Node, and `api-port` if its API server accepted direct connections. `*` means that they were unknown, so all count.
+	// +optional
+	WorkedBefore string `json:"workedBefore,omitempty"`
 	// Began is when the operation started on this machine.
 	Began metav1.Time `json:"began"`
 	// Ended is when the machine was observed to be healthy again, or powered off. It is unset until then.

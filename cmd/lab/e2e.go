@@ -18,6 +18,7 @@ import (
 // e2eTests are the parts of lab e2e that check behavior. The other two measure latency and keep a lab running.
 var e2eTests = []string{
 	string(e2e.Whole), string(e2e.Short), string(e2e.Class), string(e2e.Domains), string(e2e.Platform), string(e2e.Recovery),
+	string(e2e.Volumes),
 	string(e2e.Upgrade), string(e2e.UpgradeClass),
 }
 

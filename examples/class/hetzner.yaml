@@ -57,7 +57,8 @@ spec:
       spec:
         # With LateInitialize, the provider would copy observed values into the spec, and then try to enforce them.
         managementPolicies: [Observe, Create, Update, Delete]
-        name: ${machine.name}.${cluster.namespace}
+        # The cloud controller manager finds a server by the name of its Node. Cluster names must therefore be unique in the project.
+        name: ${machine.name}
         serverType: ${params.serverType}
         location: ${machine.failureDomain}
         # CHANGE-ME: the snapshot ID of each Talos version. Add a version before a cluster uses it, and keep the earlier ones.

@@ -128,7 +128,7 @@ func (a *Actor) changeConfig(ctx context.Context, j Job, t Target, d step.Act) e
 	}
 	given := j.Change.Record
 	given.Tried, given.Begun, given.At = d.Step == step.Try, d.Step == step.Begin, metav1.NewTime(a.clock.Now())
-	given.NodeBefore = string(d.NodeBefore)
+	given.NodeBefore, given.WorkedBefore = string(d.NodeBefore), string(d.WorkedBefore)
 	switch d.Step {
 	case step.Confirm:
 		if err := a.confirm(ctx, j, t, d, before); err != nil {
@@ -143,12 +143,12 @@ func (a *Actor) changeConfig(ctx context.Context, j Job, t Target, d step.Act) e
 			return err
 		}
 		// The change has no outcome. Only the baseline is kept, because the Node may still be affected when the next change starts.
-		return a.recordChange(ctx, j.Object, v1alpha1.ChangeRecord{NodeBefore: given.NodeBefore, At: given.At})
+		return a.recordChange(ctx, j.Object, v1alpha1.ChangeRecord{NodeBefore: given.NodeBefore, WorkedBefore: given.WorkedBefore, At: given.At})
 	case step.Begin, step.Discard, step.RecordFailure, step.Postpone:
 		if err := a.checkPermitAndLock(ctx, j.Lock, d, t); err != nil {
 			return err
 		}
-		return a.recordChange(ctx, j.Object, recordAfter(d.Step, before, given))
+		return a.recordChange(ctx, j.Object, recordAfter(d, before, given))
 	default:
 	}
 	given.Digest = digest(j.Change.Config)
@@ -185,8 +185,8 @@ func (a *Actor) sendChange(ctx context.Context, j Job, t Target, d step.Act, bef
 }
 
 // recordAfter returns the change record after a step that makes no call to the machine.
-func recordAfter(s step.Step, last, given v1alpha1.ChangeRecord) v1alpha1.ChangeRecord {
-	switch s {
+func recordAfter(d step.Act, last, given v1alpha1.ChangeRecord) v1alpha1.ChangeRecord {
+	switch d.Step {
 	case step.RecordFailure:
 		last.Outcome = v1alpha1.ChangeReverted
 		if last.Why != "" { // The default boot entry is the running image, so the installer may run again in this boot.
@@ -196,6 +196,7 @@ func recordAfter(s step.Step, last, given v1alpha1.ChangeRecord) v1alpha1.Change
 		return v1alpha1.ChangeRecord{}
 	case step.Postpone:
 		last.Outcome, last.At = v1alpha1.ChangePostponed, given.At
+		last.Postponements, last.Blockers = last.Postponements+1, string(d.Blockers)
 	default:
 		return given
 	}

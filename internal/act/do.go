@@ -50,6 +50,8 @@ type Inputs struct {
 	// Snapshot is the etcd snapshot to restore.
 	Snapshot Snapshot
 	Recorder Recorder
+	// OnKeptEdit is called with the description of each manual edit that an update of the manifests keeps.
+	OnKeptEdit func(what string)
 }
 
 // identityOf returns a Target with the identity that a machine must report.
@@ -87,7 +89,7 @@ func (a *Actor) Do(ctx context.Context, j Job, d step.Act) error {
 	switch d.Step {
 	case step.Record:
 		return a.recordRemoval(ctx, j.Lock, j.Object, d.Record)
-	case step.Cordon, step.Drain, step.Uncordon, step.UpdateNode, step.DeleteNode, step.DeleteRestoredNode:
+	case step.Cordon, step.Drain, step.Uncordon, step.UpdateNode, step.DeleteNode, step.DeleteRestoredNode, step.DeleteClaims:
 		return a.doNodeStep(ctx, j, t, d)
 	case step.RemoveMember:
 		return a.removeMember(ctx, j.Lock, d, t, d.Member, j.peers())
@@ -201,6 +203,8 @@ func (a *Actor) doNodeStep(ctx context.Context, j Job, t Target, d step.Act) err
 		return a.updateNode(ctx, j.Lock, d, t, k, j.Object)
 	case step.DeleteNode:
 		return a.deleteNode(ctx, j.Lock, d, t, k)
+	case step.DeleteClaims:
+		return a.deleteClaims(ctx, j.Lock, d, t, k)
 	case step.DeleteRestoredNode: // The Node has no machine to compare its identity with.
 		t.Node, t.UUID, t.NodeMachineID = d.Node, "", ""
 		return a.deleteNode(ctx, j.Lock, d, t, k)

@@ -1,6 +1,7 @@
 package act
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,7 +82,7 @@ func (a *Actor) drain(ctx context.Context, lock Lock, d step.Act, t Target, k ku
 		blockers = append(blockers, v1alpha1.DrainBlocker{Message: message})
 	}
 	if len(blockers) == 0 { // A protected pod needs a user's decision, so evicting the other pods would disrupt them unnecessarily.
-		if blockers, err = evict(ctx, eviction.Helper(ctx, k), pods); err != nil {
+		if blockers, err = evict(ctx, eviction.Helper(ctx, k), eviction.Next(ctx, k, pods, o), pods); err != nil {
 			return fmt.Errorf("cannot drain Node %q: %w", t.Node, err)
 		}
 	}
@@ -91,8 +92,8 @@ func (a *Actor) drain(ctx context.Context, lock Lock, d step.Act, t Target, k ku
 	return nil
 }
 
-// evict requests the eviction of the pods that are not terminating yet, and returns the refusals.
-func evict(ctx context.Context, h *drain.Helper, pods []corev1.Pod) ([]v1alpha1.DrainBlocker, error) {
+// evict requests the eviction of the pods that are not terminating yet, and returns the refusals. all are the pods that must leave.
+func evict(ctx context.Context, h *drain.Helper, pods, all []corev1.Pod) ([]v1alpha1.DrainBlocker, error) {
 	blockers := make([]v1alpha1.DrainBlocker, len(pods))
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(maxConcurrentEvictions)
@@ -105,8 +106,8 @@ func evict(ctx context.Context, h *drain.Helper, pods []corev1.Pod) ([]v1alpha1.
 			switch {
 			case err == nil, kerrors.IsNotFound(err):
 				return nil
-			case kerrors.IsTooManyRequests(err):
-				blockers[i] = describeRefusal(ctx, h.Client, &pod, err)
+			case kerrors.IsTooManyRequests(err), strings.Contains(err.Error(), "more than one PodDisruptionBudget"): // This has status 500.
+				blockers[i] = describeRefusal(ctx, h.Client, &pod, all, err)
 				return nil
 			case kerrors.IsForbidden(err) && kerrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 				blockers[i].Message = fmt.Sprintf("pod %s/%s is in a namespace that is being deleted", pod.GetNamespace(), pod.GetName())
@@ -125,12 +126,13 @@ func evict(ctx context.Context, h *drain.Helper, pods []corev1.Pod) ([]v1alpha1.
 
 // describeRefusal names the PodDisruptionBudget that protects a pod. Without one, it quotes the refusal, which then comes from a webhook or
 // from a rate limit.
-func describeRefusal(ctx context.Context, k kubernetes.Interface, pod *corev1.Pod, refusal error) v1alpha1.DrainBlocker {
+func describeRefusal(ctx context.Context, k kubernetes.Interface, pod *corev1.Pod, all []corev1.Pod, refusal error) v1alpha1.DrainBlocker {
 	list, err := k.PolicyV1().PodDisruptionBudgets(pod.GetNamespace()).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return v1alpha1.DrainBlocker{Message: fmt.Sprintf("pod %s is protected by a PodDisruptionBudget that cannot be read", eviction.Name(pod))}
 	}
 	if b := eviction.BlockingBudget(pod, list.Items); b != nil {
+		b.Message = cmp.Or(eviction.ExplainInstanceManager(ctx, k, pod, all), b.Message)
 		return *b
 	}
 	return v1alpha1.DrainBlocker{

@@ -256,7 +256,7 @@ func TestNodeStepsAreGuarded(t *testing.T) {
 		},
 		"SyncManifests": func(l Lock, p step.Act) error {
 			m := &fakeMachine{ledger: &ledger{}, uuid: uuid, carries: carried("10-kube-proxy", proxy)}
-			return a.syncManifests(context.Background(), l, p, target, m, k, nil)
+			return a.syncManifests(context.Background(), l, p, target, m, newManifestApplier(k, nil, nil))
 		},
 	} {
 		if err := do(&fakeLock{ledger: &ledger{}}, step.Act{Step: "step", Permit: grant("other").Permit}); err == nil {

@@ -8,8 +8,6 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -30,7 +28,7 @@ type ManifestSource interface {
 // A rejected object does not block the other objects. Callers should always use the same control plane, because two control planes with
 // different manifests would overwrite each other.
 func (a *Actor) syncManifests(
-	ctx context.Context, lock Lock, d step.Act, t Target, m ManifestSource, k kubernetes.Interface, objects dynamic.Interface,
+	ctx context.Context, lock Lock, d step.Act, t Target, m ManifestSource, w *manifestApplier,
 ) error {
 	if err := verifyIdentity(ctx, t, m); err != nil {
 		return fmt.Errorf("cannot %s of %q: %w", d.Step, t.Name, err)
@@ -46,7 +44,6 @@ func (a *Actor) syncManifests(
 	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
 		return err
 	}
-	w := newManifestApplier(k, objects)
 	var applied []*unstructured.Unstructured
 	var errs []error
 	var pods error
@@ -82,7 +79,7 @@ func (a *Actor) applyManifests(ctx context.Context, j Job, d step.Act, t Target)
 	if j.TalosCluster != nil && j.TalosCluster.Spec.ForProvider.Rollout.SyncUserManifests {
 		source = j.machine
 	}
-	return a.syncManifests(ctx, j.Lock, d, t, source, k, objects)
+	return a.syncManifests(ctx, j.Lock, d, t, source, newManifestApplier(k, objects, j.OnKeptEdit))
 }
 
 // withoutUserManifests hides the manifests that users have added to the machine configuration. Such a manifest often only bootstraps a

@@ -65,7 +65,7 @@ func manifestsDiffer(ctx context.Context, carried []talos.Manifest, k kubernetes
 	if err != nil {
 		return nil, err
 	}
-	w := newManifestApplier(k, objects)
+	w := newManifestApplier(k, objects, nil)
 	var differ []string
 	for _, o := range wanted {
 		same, err := w.same(ctx, o)
@@ -128,13 +128,16 @@ type realAPI struct {
 	objects dynamic.Interface
 	// rolling is what the last sync still waited for.
 	rolling *RollingOutError
+	// kept lists the edits that a sync has kept.
+	kept []string
 }
 
 // sync applies manifests. Nobody runs pods here, so that this is no error.
 func (r *realAPI) sync(t *testing.T, m []talos.Manifest) error {
 	t.Helper()
 	machine := &fakeMachine{ledger: &ledger{}, uuid: uuid, carries: m}
-	err := newTestActor(t).syncManifests(t.Context(), &fakeLock{ledger: &ledger{}}, grant("step"), target, machine, r.kube, r.objects)
+	applier := newManifestApplier(r.kube, r.objects, func(what string) { r.kept = append(r.kept, what) })
+	err := newTestActor(t).syncManifests(t.Context(), &fakeLock{ledger: &ledger{}}, grant("step"), target, machine, applier)
 	r.rolling = nil
 	if errors.As(err, &r.rolling) {
 		return nil
@@ -220,6 +223,7 @@ func TestManifests(t *testing.T) {
 			t.Errorf("%d replicas, want those of the autoscaler", n)
 		}
 	})
+	t.Run("KeepEditedCorefile", r.keepCorefile)
 	t.Run("WaitForPods", func(t *testing.T) { r.follow(t, all) })
 	t.Run("Refusals", r.refusals)
 }
@@ -274,6 +278,24 @@ func (r *realAPI) replaceOld(t *testing.T, all []talos.Manifest) {
 	}
 }
 
+// keepCorefile updates the Corefile while only Talos has written it, and keeps it after an edit.
+func (r *realAPI) keepCorefile(t *testing.T) {
+	maps := r.kube.CoreV1().ConfigMaps("kube-system")
+	for _, tc := range []struct{ editor, want string }{{"talos", "new {}"}, {"talosctl", "new {}"}, {"kubectl-edit", "edited"}} {
+		patch := []byte(`{"data":{"Corefile":"edited"}}`)
+		_, err := maps.Patch(t.Context(), "coredns", types.MergePatchType, patch, metav1.PatchOptions{FieldManager: tc.editor})
+		if err := errors.Join(err, r.sync(t, carried("newer", strings.Replace(corefile, ".:53", "new", 1)))); err != nil {
+			t.Fatal(err)
+		}
+		if m, _ := maps.Get(t.Context(), "coredns", metav1.GetOptions{}); m.Data["Corefile"] != tc.want {
+			t.Errorf("after a change by %s, the Corefile is %q, want %q", tc.editor, m.Data["Corefile"], tc.want)
+		}
+	}
+	if want := []string{"Corefile in ConfigMap kube-system/coredns"}; !slices.Equal(r.kept, want) {
+		t.Errorf("reported %q, want %q", r.kept, want)
+	}
+}
+
 // refusals are those of single objects. Each says what is wrong with which, and what to do, and the rest is applied all the same.
 func (r *realAPI) refusals(t *testing.T) {
 	cases := map[string]struct {
@@ -284,10 +306,10 @@ func (r *realAPI) refusals(t *testing.T) {
 	}{
 		"Applied": {
 			reason:   "Two programs that apply one field would take turns.",
-			before:   strings.NewReplacer("coredns", "applied", ".:53", "of argo").Replace(corefile),
-			manifest: strings.ReplaceAll(corefile, "coredns", "applied"),
+			before:   strings.Replace(corefile, "coredns", "applied, labels: {of: argo}", 1),
+			manifest: strings.Replace(corefile, "coredns", "applied, labels: {of: talos}", 1),
 			want: []string{
-				"ConfigMap kube-system/applied", `"argocd-controller" also applies the field .data.Corefile`,
+				"ConfigMap kube-system/applied", `"argocd-controller" also applies the field .metadata.labels.of`,
 				"remove it from the other manager, or from the control plane configuration",
 			},
 		},
@@ -317,7 +339,7 @@ func (r *realAPI) refusals(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			if tc.before != "" {
-				w := newManifestApplier(r.kube, r.objects)
+				w := newManifestApplier(r.kube, r.objects, nil)
 				o, err := parseManifests(carried("before", tc.before))
 				if err != nil {
 					t.Fatal(err)
@@ -346,7 +368,8 @@ func (r *realAPI) refusals(t *testing.T) {
 // Without a control plane that says what it carries nothing is known of what a cluster should have.
 func TestManifestsWithoutSource(t *testing.T) {
 	m := &fakeMachine{ledger: &ledger{}, uuid: uuid, err: errBoom}
-	err := newTestActor(t).syncManifests(t.Context(), &fakeLock{ledger: &ledger{}}, grant("step"), target, m, fake.NewClientset(), nil)
+	applier := newManifestApplier(fake.NewClientset(), nil, nil)
+	err := newTestActor(t).syncManifests(t.Context(), &fakeLock{ledger: &ledger{}}, grant("step"), target, m, applier)
 	if !errors.Is(err, errBoom) {
 		t.Errorf("got %v, want the machine's error", err)
 	}

@@ -45,12 +45,14 @@ type manifestApplier struct {
 	kube    kubernetes.Interface
 	objects dynamic.Interface
 	mapper  meta.ResettableRESTMapper
+	onKept  func(what string)
 }
 
-func newManifestApplier(k kubernetes.Interface, objects dynamic.Interface) *manifestApplier {
+func newManifestApplier(k kubernetes.Interface, objects dynamic.Interface, onKept func(what string)) *manifestApplier {
 	return &manifestApplier{
 		kube:    k,
 		objects: objects,
+		onKept:  onKept,
 		mapper:  restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(k.Discovery())),
 	}
 }
@@ -123,8 +125,8 @@ func (w *manifestApplier) clientFor(o *unstructured.Unstructured) (dynamic.Resou
 	return r.Namespace(o.GetNamespace()), nil
 }
 
-// apply applies an object and returns the result. Like talosctl, it overwrites manual changes. It does not overwrite fields that another
-// field manager applies, because the two managers would keep reverting each other.
+// apply applies an object and returns the result. Like talosctl, it overwrites manual changes, except for the data of a ConfigMap. It does
+// not overwrite fields that another field manager applies, because the two managers would keep reverting each other.
 func (w *manifestApplier) apply(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	at, err := w.clientFor(o)
 	if err != nil {
@@ -146,6 +148,9 @@ func (w *manifestApplier) apply(ctx context.Context, o *unstructured.Unstructure
 	}
 	want := o.DeepCopy()
 	keepScale(want, live)
+	for _, key := range keepEditedData(want, live) {
+		w.onKept(key + " in " + displayName(o))
+	}
 	annotations := want.GetAnnotations()
 	if annotations == nil {
 		annotations = map[string]string{}
@@ -205,6 +210,29 @@ func keepScale(want, live *unstructured.Unstructured) {
 	if slices.ContainsFunc(live.GetManagedFields(), func(f metav1.ManagedFieldsEntry) bool { return f.Subresource == "scale" }) {
 		unstructured.RemoveNestedField(want.Object, "spec", "replicas")
 	}
+}
+
+// keepEditedData omits the keys of a ConfigMap that someone else has set to another value, such as a Corefile, and returns them.
+func keepEditedData(want, live *unstructured.Unstructured) (kept []string) {
+	if want.GetKind() != "ConfigMap" {
+		return nil
+	}
+	wanted, _ := want.Object["data"].(map[string]any)
+	current, _ := live.Object["data"].(map[string]any)
+	for _, f := range live.GetManagedFields() {
+		var fields map[string]map[string]any
+		isTalos := f.Manager == talosManager || f.Manager == "talosctl" // Older versions of talosctl upgrade-k8s name no manager.
+		if isTalos || f.FieldsV1 == nil || json.Unmarshal(f.FieldsV1.Raw, &fields) != nil {
+			continue
+		}
+		for key, value := range wanted {
+			if fields["f:data"]["f:"+key] != nil && value != current[key] {
+				delete(wanted, key)
+				kept = append(kept, key)
+			}
+		}
+	}
+	return kept
 }
 
 // findConflictingManager returns the field manager that applies a conflicting field. It returns nil if the field was only changed

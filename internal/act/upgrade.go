@@ -62,7 +62,7 @@ func (a *Actor) installTalos(ctx context.Context, j Job, d step.Act, t Target, m
 		return err
 	}
 	record := j.Change.Record
-	record.At, record.NodeBefore = metav1.NewTime(a.clock.Now()), string(d.NodeBefore)
+	record.At, record.NodeBefore, record.WorkedBefore = metav1.NewTime(a.clock.Now()), string(d.NodeBefore), string(d.WorkedBefore)
 	last, failure := a.background.Last(t.By.String())
 	i := upgrade.Installer{BootID: t.BootID, WithReboot: j.Change.Talos.WithReboot, HasFailed: failure != nil}
 	for action, call := range installCalls(record.Change, t.BootID) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -149,10 +150,13 @@ func (a *Access) openKubernetes(cluster *v1alpha1.TalosCluster, now time.Time) e
 	if a.objects, err = dynamic.NewForConfigAndClient(cfg, shared); err != nil {
 		return err
 	}
-	cfg.ServerName = apiServerName
+	cfg.ServerName, cfg.Proxy = apiServerName, noProxy
 	a.direct, err = rest.HTTPClientFor(cfg)
 	return err
 }
+
+// noProxy is for the port of an individual API server, which is reached directly like the Talos API.
+func noProxy(*http.Request) (*url.URL, error) { return nil, nil }
 
 // talosRoles are the roles of the Talos API client certificate. No less privileged role may read the machine configuration.
 var talosRoles = []string{"os:admin"}

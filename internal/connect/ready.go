@@ -21,7 +21,9 @@ const (
 	Unreachable Readiness = iota
 	// Unresponsive means that the server accepted the connection, but sent no status. It may be overloaded, and still serve.
 	Unresponsive
-	// NotReady means that the server refused the connection, or reported that it is not ready.
+	// Refused means that the server does not run, or that a firewall rejects the connection.
+	Refused
+	// NotReady means that the server reported that it is not ready.
 	NotReady
 	// Ready means that the server reported that it is ready.
 	Ready
@@ -36,7 +38,7 @@ func (a *Access) Ready(ctx context.Context, at string) Readiness {
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", at)
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		return NotReady
+		return Refused
 	} else if err != nil {
 		return Unreachable
 	}

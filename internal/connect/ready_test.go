@@ -28,7 +28,7 @@ func TestReady(t *testing.T) {
 		"Ready":    {server: answering(http.StatusOK), want: Ready},
 		"Starting": {server: answering(http.StatusInternalServerError), want: NotReady},
 		"Hung":     {server: hung, want: Unresponsive},
-		"Stopped":  {server: stopped, want: NotReady},
+		"Stopped":  {server: stopped, want: Refused},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)

@@ -48,7 +48,7 @@ func newProbeClient(b *machineconfig.Bundle, now time.Time) (*probeClient, error
 	if err != nil {
 		return nil, err
 	}
-	cfg.Proxy, cfg.ServerName = http.ProxyFromEnvironment, apiServerName
+	cfg.Proxy, cfg.ServerName = noProxy, apiServerName
 	client, err := rest.HTTPClientFor(cfg)
 	return &probeClient{talos: credentials, kube: client}, err
 }
@@ -106,7 +106,7 @@ func (a *Access) apiServerAddress(ctx context.Context, machine string) (string, 
 	}
 	at := net.JoinHostPort(address.Host(machine), pods[i].Port)
 	switch a.Ready(ctx, at) {
-	case Unreachable:
+	case Unreachable, Refused: // A firewall. The rollout has verified that an open port is still open.
 		return "", nil
 	case Unresponsive, NotReady:
 		return "", errors.New("its API server is not ready")

@@ -36,6 +36,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -151,6 +152,7 @@ func networkDependencies(mgr ctrl.Manager, o Options) wiring.Dependencies {
 
 // NewDependencies creates the cluster locks and connects the survey cache to the manager's cache.
 func NewDependencies(mgr ctrl.Manager, o Options, c *connect.Connector, s *survey.Surveyor, open wiring.Opener) wiring.Dependencies {
+	s.Settle = wiring.PodSettle(requeue.NewHints(o.Wait))
 	s.Cache().UseReader(survey.Index(mgr.GetClient(), mgr.GetFieldIndexer()))
 	locks := disruption.NewLocker(newLocks(mgr.GetClient(), mgr.GetAPIReader(), o.Clock), mgr.GetAPIReader())
 	return wiring.Dependencies{Survey: s, Locks: locks, Open: open, Snapshots: c.Snapshots, Idle: idle.New(o.Clock, o.PollInterval)}

@@ -52,6 +52,7 @@ func (r *Runner) precheck(ctx context.Context, w Work, wf Workflow) (step.Outcom
 	if _, ok := f.Machine(w.target()); !ok && w.Object != nil {
 		return step.Outcome{}, nil // The TalosMachine is newer than the cache entry.
 	}
+	f = w.withLocalVolumes(ctx, f)
 	removal, isRemoval := wf.(Removal)
 	releases := []step.Lock{step.ReleaseLock, step.Lend}
 	switch d := w.decide(wf, f).(type) {

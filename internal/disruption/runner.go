@@ -120,6 +120,7 @@ func (r *Runner) runLocked(ctx context.Context, w Work, wf Workflow, lock *clust
 		if f, err = r.survey.Cluster(ctx, w.Cluster, w.target()); err != nil {
 			return surveyFailed(err)
 		}
+		f = w.withLocalVolumes(ctx, f)
 		decided = w.decide(wf, f)
 	}
 	switch d := decided.(type) {

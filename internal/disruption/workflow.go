@@ -2,6 +2,7 @@ package disruption
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -11,6 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 // A Workflow is one kind of disruption. It may also implement Rollout, Removal, Preparer and act.Recorder.
@@ -75,6 +77,18 @@ func (w Work) target() facts.MachineID {
 		return ""
 	}
 	return facts.MachineID(w.Object.GetUID())
+}
+
+// withLocalVolumes adds the local volumes of the target to the facts, if the work wipes that machine.
+func (w Work) withLocalVolumes(ctx context.Context, f facts.Cluster) facts.Cluster {
+	m, exists := f.Machine(w.target())
+	switch {
+	case !exists, w.Access != facts.Delete && w.Access != facts.UpdateAndDelete:
+		return f
+	case w.Clients == nil:
+		return f.WithMachine(m.ID, func(m *facts.Machine) { m.LocalVolumes = facts.Unknown[[]facts.LocalVolume](fmt.Sprint(w.ConnectErr)) })
+	}
+	return survey.WithLocalVolumes(ctx, w.Clients, f, m)
 }
 
 // decide returns the next step of a workflow, unless the TalosMachine forbids that step.

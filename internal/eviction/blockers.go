@@ -1,6 +1,7 @@
 package eviction
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -31,11 +32,26 @@ func Preview(ctx context.Context, k kubernetes.Interface, node string, o Options
 	blockers := Protected(pods, o)
 	for i := range pods {
 		// The eviction API ignores budgets for pods that are pending or finished.
-		if b := BlockingBudget(&pods[i], budgets.Items); b != nil && pods[i].Status.Phase == corev1.PodRunning {
-			blockers = append(blockers, b.String())
+		p := &pods[i]
+		b := BlockingBudget(p, budgets.Items)
+		if b == nil || p.Status.Phase != corev1.PodRunning {
+			continue
 		}
+		b.Message = cmp.Or(ExplainInstanceManager(ctx, k, p, pods), describeRelease(p), b.Message)
+		blockers = append(blockers, b.String())
 	}
 	return blockers, nil
+}
+
+// describeRelease describes a budget that allows no disruption until the drain has started. It is empty for other pods.
+func describeRelease(p *corev1.Pod) string {
+	switch {
+	case isInstanceManager(p):
+		return "Longhorn removes after the cordon, unless the Node has the last healthy replica of a volume"
+	case p.Labels["cnpg.io/instanceRole"] == "primary":
+		return "CloudNativePG moves to another instance after the cordon, unless the database has no other ready instance"
+	}
+	return ""
 }
 
 // Protected describes the pods that the options do not allow to evict, because the pod or its local data would be lost.
@@ -64,19 +80,28 @@ func Protected(pods []corev1.Pod, o Options) []string {
 
 // BlockingBudget describes the PodDisruptionBudget that allows no disruption of a pod, with the next step. It is nil if there is none.
 func BlockingBudget(pod *corev1.Pod, budgets []policyv1.PodDisruptionBudget) *v1alpha1.DrainBlocker {
+	var matching []*policyv1.PodDisruptionBudget
 	for i := range budgets {
-		b := &budgets[i]
-		s, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
-		if err != nil || b.GetNamespace() != pod.GetNamespace() || !s.Matches(labels.Set(pod.GetLabels())) || b.Status.DisruptionsAllowed > 0 {
-			continue
-		}
-		return &v1alpha1.DrainBlocker{
-			Namespace: pod.GetNamespace(), Pod: pod.GetName(), Budget: b.GetName(),
-			Message: fmt.Sprintf("allows %d disruptions now (%d healthy, %d needed): %s",
-				b.Status.DisruptionsAllowed, b.Status.CurrentHealthy, b.Status.DesiredHealthy, remediation(pod, b)),
+		s, err := metav1.LabelSelectorAsSelector(budgets[i].Spec.Selector)
+		if err == nil && budgets[i].GetNamespace() == pod.GetNamespace() && s.Matches(labels.Set(pod.GetLabels())) {
+			matching = append(matching, &budgets[i])
 		}
 	}
-	return nil
+	if len(matching) == 0 || (len(matching) == 1 && matching[0].Status.DisruptionsAllowed > 0) {
+		return nil
+	}
+	b := matching[0]
+	blocker := &v1alpha1.DrainBlocker{Namespace: pod.GetNamespace(), Pod: pod.GetName(), Budget: b.GetName()}
+	if len(matching) > 1 {
+		blocker.Message = fmt.Sprintf(
+			"overlaps with %q, and Kubernetes evicts no pod with two budgets: delete one of them",
+			matching[1].GetName(),
+		)
+		return blocker
+	}
+	blocker.Message = fmt.Sprintf("allows %d disruptions now (%d healthy, %d needed): %s",
+		b.Status.DisruptionsAllowed, b.Status.CurrentHealthy, b.Status.DesiredHealthy, remediation(pod, b))
+	return blocker
 }
 
 // remediation returns the next step for a pod that a budget protects. Storage and database operators use budgets to protect the last copy

@@ -24,6 +24,8 @@ type Options struct {
 	Skip *v1alpha1.DrainSkip
 	// ProceedAfter is how long after the cordon a reboot stops waiting for the drain. If it is zero, the reboot waits indefinitely.
 	ProceedAfter time.Duration
+	// First names the pods that have blocked an earlier attempt. Other pods are not evicted while one of them remains.
+	First []string
 }
 
 // OptionsOf combines the settings of a machine with the defaults of its provider config.

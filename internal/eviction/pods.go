@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/kubectl/pkg/drain"
 	"k8s.io/kubectl/pkg/util/podutils"
@@ -106,4 +107,28 @@ func bypassesScheduler(p *corev1.Pod) bool {
 		var fields map[string]map[string]any
 		return e.FieldsV1 != nil && json.Unmarshal(e.FieldsV1.Raw, &fields) == nil && fields["f:spec"]["f:nodeName"] != nil
 	})
+}
+
+// PodsOn returns all pods on a Node.
+func PodsOn(ctx context.Context, k kubernetes.Interface, node string) ([]corev1.Pod, error) {
+	l, err := k.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String()})
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the pods on Node %q: %w", node, err)
+	}
+	return slices.DeleteFunc(l.Items, func(p corev1.Pod) bool { return p.Spec.NodeName != node }), nil
+}
+
+// ClaimsOf returns the names of the PersistentVolumeClaims that a pod uses. Kubernetes names the claim of an ephemeral volume after
+// the pod and the volume.
+func ClaimsOf(p *corev1.Pod) []string {
+	var claims []string
+	for _, v := range p.Spec.Volumes {
+		switch {
+		case v.PersistentVolumeClaim != nil:
+			claims = append(claims, v.PersistentVolumeClaim.ClaimName)
+		case v.Ephemeral != nil:
+			claims = append(claims, p.GetName()+"-"+v.Name)
+		}
+	}
+	return claims
 }

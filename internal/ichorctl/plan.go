@@ -16,6 +16,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	decide "github.com/maesh/provider-ichor/internal/decide/operation"
+	"github.com/maesh/provider-ichor/internal/decide/removal"
+	"github.com/maesh/provider-ichor/internal/decide/volume"
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/survey"
@@ -161,7 +163,9 @@ func (c *Call) evaluateOperation(ctx context.Context, op *v1alpha1.TalosOperatio
 	if op.Spec.Kind == v1alpha1.OperationRollback {
 		request.RollbackTo = decide.DefaultRollbackVersion(f, request)
 	}
+	f, unchecked := c.withLocalVolumes(ctx, cluster, f, request.AtRisk(f)...)
 	p := planFromRefusal(decide.Validate(f, request, others))
+	p.Unchecked = unchecked
 	p.Steps, p.Turns = request.Steps(f), predictBatches(f, request, took)
 	c.addWaits(ctx, &p, cluster, f, request.Targets, op.Spec.Kind == v1alpha1.OperationRollback)
 	if request.Drains() {
@@ -240,7 +244,8 @@ func (c *Call) newPlanRemoveCommand() *cobra.Command {
 	return cmd
 }
 
-// planRemoval returns the removal plan of a machine, based on its Removable condition, its holds and the rollout checks.
+// planRemoval returns the removal plan of a machine, based on its Removable condition, its local volumes, its holds and the rollout
+// checks.
 func (c *Call) planRemoval(ctx context.Context, m *v1alpha1.TalosMachine) Plan {
 	p := Plan{
 		Plan:        view.Plan{Verdict: v1alpha1.PlanReady, Steps: removalSteps(m)},
@@ -251,15 +256,23 @@ func (c *Call) planRemoval(ctx context.Context, m *v1alpha1.TalosMachine) Plan {
 		is := m.GetCondition(v1alpha1.TypeRemovable)
 		p.Verdict, p.Reason, p.Message = v1alpha1.PlanBlocked, string(is.Reason), strings.TrimPrefix(why, string(is.Reason)+": ")
 	}
-	if p.Verdict != v1alpha1.PlanReady || m.LeftAlone() || m.GetCondition(v1alpha1.TypeRemovable).Reason == reasons.NothingToUndo {
+	if m.LeftAlone() || m.GetCondition(v1alpha1.TypeRemovable).Reason == reasons.NothingToUndo {
 		return p
 	}
 	cluster := types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}
-	if f, _, err := survey.FromStatus(ctx, c.kube, c.Clock, cluster); err != nil {
-		p.Unchecked = "Holds and rollout checks were not checked: " + formatError(err)
-	} else {
-		c.addWaits(ctx, &p, cluster, f, []facts.MachineID{facts.MachineID(m.GetUID())}, true) // Removable already reports a pause.
+	f, _, err := survey.FromStatus(ctx, c.kube, c.Clock, cluster)
+	if err != nil {
+		p.Unchecked = "Holds, rollout checks and local PersistentVolumes were not checked: " + formatError(err)
+		return p
 	}
+	target, _ := f.Machine(facts.MachineID(m.GetUID()))
+	f, p.Unchecked = c.withLocalVolumes(ctx, cluster, f, target)
+	target, _ = f.Machine(target.ID)
+	p.Steps = removalSteps(m, volume.Steps(target)...)
+	if r := removal.CheckWorkloads(f, target); r != nil && p.Verdict == v1alpha1.PlanReady {
+		p.Verdict, p.Reason, p.Message, p.WayOut = v1alpha1.PlanBlocked, string(r.Reason), r.Message, r.NextStep
+	}
+	c.addWaits(ctx, &p, cluster, f, []facts.MachineID{target.ID}, true) // Removable already reports a pause.
 	return p
 }
 

@@ -3,6 +3,7 @@ package ichorctl
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/types"
 
@@ -22,7 +23,7 @@ func (c *Call) addWaits(
 	}
 	var err error
 	if f.Rollout.UnmetCheck, err = c.firstFailedCheck(ctx, key); err != nil {
-		p.Unchecked = "The rollout checks were not evaluated: " + formatError(err)
+		p.Unchecked = strings.TrimPrefix(p.Unchecked+". The rollout checks were not evaluated: "+formatError(err), ". ")
 	}
 	if ignoresPause {
 		f.Rollout.Paused = ""

@@ -69,15 +69,18 @@ func (c *Call) removeMachine(ctx context.Context, m *v1alpha1.TalosMachine, conf
 		fmt.Fprintf(c.Out, "\n%s", hint)
 		return errBlocked
 	}
-	p := c.newPrinter()
-	if why := removalBlocker(m); why != "" {
+	p, plan, why := c.newPrinter(), c.planRemoval(ctx, m), removalBlocker(m)
+	if why == "" && plan.Reason == reasons.LocalVolumes {
+		why = fmt.Sprintf("%s: %s. %s.", plan.Reason, plan.Message, plan.WayOut)
+	}
+	if why != "" {
 		p.linef("%s", "")
 		p.wrap("", p.colorize(red, "The removal is blocked.")+" "+why)
 		fmt.Fprint(c.Out, p)
 		return errBlocked
 	}
-	p.removal(m)
-	if plan := c.planRemoval(ctx, m); plan.Verdict == v1alpha1.PlanBlocked {
+	p.removal(plan.Steps)
+	if plan.Verdict == v1alpha1.PlanBlocked {
 		p.wrap("", p.colorize(yellow, "The removal will wait.")+" "+plan.Message)
 	}
 	fmt.Fprint(c.Out, p)
@@ -121,16 +124,16 @@ func removalBlocker(m *v1alpha1.TalosMachine) string {
 }
 
 // removal writes the removal steps of a machine.
-func (p *printer) removal(m *v1alpha1.TalosMachine) {
+func (p *printer) removal(steps []string) {
 	p.linef("\nThe safety checks allow the removal. Steps:")
-	for i, s := range removalSteps(m) {
+	for i, s := range steps {
 		p.linef("  %d. %s", i+1, s)
 	}
 }
 
-// removalSteps returns the removal steps of a machine in order.
-func removalSteps(m *v1alpha1.TalosMachine) []string {
-	steps := machineRemovalSteps(m)
+// removalSteps returns the removal steps of a machine in order. losses describe its local volumes.
+func removalSteps(m *v1alpha1.TalosMachine, losses ...string) []string {
+	steps := append(machineRemovalSteps(m), losses...)
 	if vm := view.VMResource(m); vm != "" && !m.LeftAlone() { // The topology keeps the VM of an orphaned machine.
 		steps = append(steps, "delete the Usage "+m.GetName()+"-vm", "delete the VM "+vm)
 	}

@@ -63,6 +63,9 @@ type workload struct {
 // Objects implements survey.ObjectSource.
 func (w workload) Objects() (dynamic.Interface, error) { return dynamic.NewForConfig(w.config) }
 
+// Kubernetes implements survey.KubernetesSource.
+func (w workload) Kubernetes() (kubernetes.Interface, error) { return w.Interface, nil }
+
 // openWorkload returns a client for the workload cluster. It takes only the server and the embedded certificates from the kubeconfig,
 // because a tenant can write that Secret, and a kubeconfig can name programs to run and local files to read.
 func openWorkload(ctx context.Context, kube client.WithWatch, c *v1alpha1.TalosCluster) (workload, error) {

@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,109 +28,138 @@ const undefinedAPIServerProblem = apiServerPod + " is not defined yet (talosctl 
 
 func isAPIServer(p talos.StaticPod) bool { return p.Name == apiServerPod }
 
-// matchControlPlane records why the target is not serving Kubernetes, if it is a running control plane node that is not being deleted.
-// Before the removal of a control plane node starts, it records that for the API server of every control plane node, and which
-// nodes announce the endpoint if a virtual IP must move.
+// An apiServer is the observed state of the static pods of one control plane.
+type apiServer struct {
+	// problem is why its pod does not work, and err is why that is unknown. otherProblem is that of another static pod.
+	problem, otherProblem string
+	err                   error
+	// probe is the result of a request to the address at.
+	at    string
+	probe connect.Readiness
+}
+
+// matchControlPlane records the state of every API server if the target is a control plane, unless its removal has started. Before the
+// removal of one that may hold a virtual IP, it also records which control planes announce the endpoint.
 func (o *objects) matchControlPlane(ctx context.Context, a Access, r nodeReader, target facts.MachineID) {
-	leaving := slices.IndexFunc(o.machines, func(m facts.Machine) bool {
-		return m.ID == target && m.Role == facts.ControlPlane && m.Deleting && m.Record == nil
-	})
-	precedesRemoval := leaving >= 0
-	movesVirtualIP := precedesRemoval && o.machines[leaving].MayHoldVirtualIP
+	t := slices.IndexFunc(o.machines, func(m facts.Machine) bool { return m.ID == target && m.Role == facts.ControlPlane && m.Record == nil })
+	if t < 0 {
+		return
+	}
+	movesVirtualIP := o.machines[t].Deleting && o.machines[t].MayHoldVirtualIP
+	servers := map[*facts.Machine]*apiServer{}
 	var queries sync.WaitGroup
 	for i := range o.machines {
-		m := &o.machines[i]
-		live, _ := m.Live.Get()
-		node, _ := m.Node.Get()
-		switch {
-		case m.Role != facts.ControlPlane:
-		case precedesRemoval:
-			queries.Go(func() {
-				m.ServingProblem, m.ServingUnknown = problemOrError(whyNoAPIServer(ctx, a, r.kube, *m))
-				if movesVirtualIP && live.Mode == facts.Configured {
-					m.Endpoint = readAnnouncement(ctx, a.Machine(m.Address), o.cluster.Spec.ForProvider.Endpoint)
-				}
-			})
-		case m.ID == target && !m.Deleting && live.Stage == stageRunning && node.Exists:
-			m.ServingProblem, m.ServingUnknown = problemOrError(whyNotServing(ctx, a, r.kube, *m, node.Name))
+		m, s := &o.machines[i], &apiServer{}
+		if m.Role != facts.ControlPlane {
+			continue
 		}
+		servers[m] = s
+		queries.Go(func() {
+			s.read(ctx, a, r.kube, *m)
+			if live, _ := m.Live.Get(); movesVirtualIP && live.Mode == facts.Configured {
+				m.Endpoint = readAnnouncement(ctx, a.Machine(m.Address), o.cluster.Spec.ForProvider.Endpoint)
+			}
+		})
 	}
 	queries.Wait()
-}
-
-func problemOrError(problem string, err error) (message string, isError bool) {
-	if err != nil {
-		return err.Error(), true
+	isBehindFirewall := isFirewalled(servers)
+	for m, s := range servers {
+		m.ServingProblem, m.ServingUnknown = s.verdict(isBehindFirewall || m.ID == target)
 	}
-	return problem, false
-}
-
-// whyNoAPIServer returns why a control plane node does not run a ready API server, or an empty string.
-func whyNoAPIServer(ctx context.Context, a Access, kube kubernetes.Interface, m facts.Machine) (string, error) {
+	m := &o.machines[t]
+	m.APIPort = servers[m].port(isBehindFirewall)
 	live, _ := m.Live.Get()
+	if node, _ := m.Node.Get(); !m.Deleting && live.Stage == stageRunning && node.Exists {
+		m.StaticPodProblem = cmp.Or(m.ServingProblem, servers[m].otherProblem)
+	}
+}
+
+// isFirewalled reports whether no control plane accepts a direct connection. The endpoint has listed the pods after those attempts, so one
+// of them does serve, and a firewall has refused the connections.
+func isFirewalled(servers map[*facts.Machine]*apiServer) bool {
+	for m, s := range servers {
+		isConnected := s.probe != connect.Unreachable && s.probe != connect.Refused
+		if isConnected || (m.IsApprovedControlPlane() && !m.IsKeptOut() && m.Joined != "" && !m.Live.IsKnown()) {
+			return false
+		}
+	}
+	return true
+}
+
+// read queries the static pods of a machine. Talos readiness is not sufficient, because the pods have no readiness of their own. Talos
+// reports ready without any static pod, while the API server is still starting, and while the kubelet still runs outdated pods.
+func (s *apiServer) read(ctx context.Context, a Access, kube kubernetes.Interface, m facts.Machine) {
+	if live, _ := m.Live.Get(); live.Mode != facts.Configured {
+		s.problem = "it is unreachable or has no configuration"
+		return
+	}
 	node, known := m.Node.Get()
-	switch {
-	case live.Mode != facts.Configured:
-		return "it is unreachable or has no configuration", nil
-	case !known:
-		return "", errors.New("its Node is unknown")
-	case !node.Exists:
-		return "its Node is missing", nil
+	if kube == nil {
+		s.err = errors.New("its Node is unknown")
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
 	wanted, err := a.Machine(m.Address).StaticPods(ctx)
-	if err != nil {
-		return "", err
-	}
 	i := slices.IndexFunc(wanted, isAPIServer)
-	if i < 0 {
-		return undefinedAPIServerProblem, nil
+	if i >= 0 && wanted[i].Port != "" {
+		s.at = net.JoinHostPort(address.Host(m.Address), wanted[i].Port)
+		s.probe = a.Ready(ctx, s.at)
 	}
-	return whyNotRunning(ctx, a, kube, m.Address, node.Name, wanted[i:i+1])
+	switch {
+	case !known:
+		s.err = errors.New("its Node is unknown")
+	case !node.Exists:
+		s.problem = "its Node is missing"
+	case err != nil:
+		s.err = err
+	case i < 0:
+		s.problem = undefinedAPIServerProblem
+	default:
+		s.err = s.readPods(ctx, kube, node.Name, wanted)
+	}
 }
 
-// whyNotServing returns why a control plane node is not serving Kubernetes, or an empty string. Talos readiness is not sufficient,
-// because the static pods have no readiness of their own. Talos reports ready without any static pod, while the API server is still
-// starting, and while the kubelet still runs outdated pods.
-func whyNotServing(ctx context.Context, a Access, kube kubernetes.Interface, m facts.Machine, node string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
-	defer cancel()
-	wanted, err := a.Machine(m.Address).StaticPods(ctx)
-	if err != nil {
-		return "", err
-	}
-	if !slices.ContainsFunc(wanted, isAPIServer) {
-		return undefinedAPIServerProblem, nil
-	}
-	return whyNotRunning(ctx, a, kube, m.Address, node, wanted)
-}
-
-// whyNotRunning returns the problem of the first static pod that has one, or an empty string.
-func whyNotRunning(ctx context.Context, a Access, kube kubernetes.Interface, host, node string, wanted []talos.StaticPod) (string, error) {
+func (s *apiServer) readPods(ctx context.Context, kube kubernetes.Interface, node string, wanted []talos.StaticPod) error {
 	shown, err := kube.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{
 		FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String(),
 	})
 	if err != nil {
-		return "", fmt.Errorf("cannot list its static pods: %w", err)
+		return fmt.Errorf("cannot list its static pods: %w", err)
 	}
 	for _, w := range wanted {
-		if why := staticPodProblem(w, shown.Items, node); why != "" {
-			return why, nil
-		}
-		if w.Port == "" {
-			continue
-		}
-		at := net.JoinHostPort(address.Host(host), w.Port)
-		switch a.Ready(ctx, at) {
-		case connect.NotReady:
-			return fmt.Sprintf("its API server is not ready at https://%s/readyz", at), nil
-		case connect.Unresponsive:
-			return "", fmt.Errorf("its API server did not respond at https://%s/readyz", at)
-		case connect.Ready, connect.Unreachable:
+		if problem := staticPodProblem(w, shown.Items, node); isAPIServer(w) {
+			s.problem = problem
+		} else {
+			s.otherProblem = cmp.Or(s.otherProblem, problem)
 		}
 	}
-	return "", nil
+	return nil
+}
+
+func (s *apiServer) port(isFirewalled bool) facts.PortState {
+	switch {
+	case s.probe == connect.Ready, s.probe == connect.NotReady:
+		return facts.PortOpen
+	case s.probe == connect.Refused && !isFirewalled:
+		return facts.PortRefused
+	}
+	return facts.PortUnknown
+}
+
+// verdict returns why the API server does not serve, or an empty string. isUnknown is true if it may serve nonetheless.
+func (s *apiServer) verdict(ignoresRefusal bool) (problem string, isUnknown bool) {
+	switch {
+	case s.err != nil:
+		return s.err.Error(), true
+	case s.problem != "":
+		return s.problem, false
+	case s.probe == connect.NotReady, s.probe == connect.Refused && !ignoresRefusal:
+		return fmt.Sprintf("its API server is not ready at https://%s/readyz", s.at), false
+	case s.probe == connect.Unresponsive:
+		return fmt.Sprintf("its API server did not respond at https://%s/readyz", s.at), true
+	}
+	return "", false
 }
 
 // staticPodProblem returns why a static pod is missing, outdated or not ready, or an empty string.

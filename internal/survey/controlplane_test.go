@@ -10,6 +10,7 @@ import (
 	kubefake "k8s.io/client-go/kubernetes/fake"
 
 	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
@@ -21,18 +22,26 @@ func TestWhyNotServing(t *testing.T) {
 		access func(a *fakeAccess)
 		want   string
 		// isUnknown is true if the API server may be serving.
-		isUnknown bool
+		isUnknown, isRefused bool
 	}{
 		"Nothing": {},
 		"OtherVersion": {
 			pod:  func(p *corev1.Pod) { p.Annotations["talos.dev/config-version"] = "6" },
 			want: "kube-apiserver is still running with a previous",
 		},
-		"NotReady":   {pod: func(p *corev1.Pod) { p.Status.Conditions = nil }, want: "kube-apiserver is not ready"},
-		"NoPod":      {pod: func(p *corev1.Pod) { p.Name = "kube-apiserver-cp-2" }, want: "kube-apiserver is not running"},
-		"NotServing": {access: func(a *fakeAccess) { a.ready[at] = connect.NotReady }, want: "not ready at https://" + at + "/readyz"},
-		"Firewall":   {access: func(a *fakeAccess) { delete(a.ready, at) }}, // The endpoint may be all that the provider can reach.
-		"Timeout":    {access: func(a *fakeAccess) { a.ready[at] = connect.Unresponsive }, want: "did not respond", isUnknown: true},
+		"NotReady":          {pod: func(p *corev1.Pod) { p.Status.Conditions = nil }, want: "kube-apiserver is not ready"},
+		"NoPod":             {pod: func(p *corev1.Pod) { p.Name = "kube-apiserver-cp-2" }, want: "kube-apiserver is not running"},
+		"NotServing":        {access: func(a *fakeAccess) { a.ready[at] = connect.NotReady }, want: "not ready at https://" + at + "/readyz"},
+		"Firewall":          {access: func(a *fakeAccess) { delete(a.ready, at) }}, // The endpoint may be all that the provider can reach.
+		"RejectingFirewall": {access: func(a *fakeAccess) { a.ready[at] = connect.Refused }},
+		"Stopped": {
+			access: func(a *fakeAccess) {
+				a.configured["addr-cp-2"].pods = a.configured["addr-cp-1"].pods
+				a.ready[at], a.ready["addr-cp-2:6443"] = connect.Refused, connect.Ready
+			},
+			isRefused: true,
+		},
+		"Timeout": {access: func(a *fakeAccess) { a.ready[at] = connect.Unresponsive }, want: "did not respond", isUnknown: true},
 		"NoStaticPods": {
 			access: func(a *fakeAccess) { a.configured["addr-cp-1"].pods = nil },
 			want:   "kube-apiserver is not defined yet",
@@ -76,14 +85,17 @@ func TestWhyNotServing(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := f.Machines[0].ServingProblem; (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
+			if got := f.Machines[0].StaticPodProblem; (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
 				t.Errorf("lacks %q, want %q", got, tc.want)
+			}
+			if got := f.Machines[0].APIPort == facts.PortRefused; got != tc.isRefused {
+				t.Errorf("the port counts as refused: %t, want %t", got, tc.isRefused)
 			}
 			if got := f.Machines[0].ServingUnknown; got != tc.isUnknown {
 				t.Errorf("ServingUnknown is %t, want %t", got, tc.isUnknown)
 			}
-			if f.Machines[1].ServingProblem != "" || len(a.configured["addr-cp-2"].questions()) == 0 {
-				t.Errorf("another machine than the target was asked: %q", f.Machines[1].ServingProblem)
+			if f.Machines[1].ServingProblem == "" {
+				t.Error("cp-2 has no API server pod, and counts as serving")
 			}
 		})
 	}

@@ -37,6 +37,8 @@ type fakeMachine struct {
 	config  talos.Config
 	pods    []talos.StaticPod
 	kubelet talos.Kubelet
+
+	bootTime time.Time
 	// fail makes one question fail.
 	fail map[string]error
 
@@ -92,6 +94,11 @@ func (m *fakeMachine) Nodename(context.Context) (string, error) {
 }
 
 func (m *fakeMachine) BootID(context.Context) (string, error) { return say(m, "BootID", m.bootID) }
+
+func (m *fakeMachine) BootTime(context.Context) (time.Time, error) {
+	return m.bootTime, m.asked("BootTime")
+}
+
 func (m *fakeMachine) Config(context.Context) (talos.Config, error) {
 	return m.config, m.asked("Config")
 }

@@ -258,7 +258,8 @@ func SetSpecFacts(f *facts.Machine, m *v1alpha1.TalosMachine) {
 	f.MaintenanceAddress, f.HardwareAddress = p.MaintenanceAddress, m.PinnedHardwareAddress()
 	f.Hostname, f.Disk = m.ShortHostname(), describeInstallDisk(m)
 	f.Wipe, f.Volumes = p.Reset.Wipe, RecordedVolumes(m)
-	f.Approved = p.Approved
+	f.Expendable, f.LastLocalVolumes = facts.NamesOf(p.Reset.ExpendableVolumes...), RecordedLocalVolumes(m)
+	f.Approved, f.HasTalos = p.Approved, m.Status.AtProvider.InstallDisk != nil && m.Status.AtProvider.InstallDisk.Installed != ""
 	f.AllowDelete = notes[v1alpha1.AnnotationAllowDelete] == "true" && !isDeletionCanceled(m)
 	f.Holds, f.Restrictions = holdsOf(m), restrictionsOf(m)
 	f.RemoveUnreachable = p.Unreachable.Policy == v1alpha1.UnreachableRemoveMember
@@ -285,6 +286,8 @@ func factsOf(m *v1alpha1.TalosMachine) (facts.Machine, error) {
 		NonVoting:   m.IsVoteless(),
 		Joined:      joinedUUID(m),
 		ClaimedUUID: m.ClaimedUUID(),
+
+		LocalVolumes: facts.NotQueried[[]facts.LocalVolume](),
 	}
 	SetSpecFacts(&f, m)
 	// After a rollback, the previous version is the newer one. Ignore it, or repeating the operation would upgrade the machine.

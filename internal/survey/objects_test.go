@@ -110,7 +110,7 @@ func TestFactsOfObjects(t *testing.T) {
 			RemoveUnreachable: true, Volumes: facts.Of[[]facts.Volume](nil), AcceptedUnwiped: "uuid-cp-1", LastMember: 0xff, NonVoting: true,
 			Hostname: "cp-1", Disk: "the disk specified in its configuration", Joined: "uuid-cp-1",
 			Record: &facts.Record{UUID: "uuid-cp-1", BootID: "b", Member: 0xa1, Reset: true},
-			Live:   facts.NotQueried[facts.Live](), Node: facts.Unknown[facts.Node](why),
+			Live:   facts.NotQueried[facts.Live](), Node: facts.Unknown[facts.Node](why), LocalVolumes: facts.NotQueried[[]facts.LocalVolume](),
 		}},
 	}
 	if diff := cmp.Diff(want, got, sameFacts); diff != "" {

@@ -38,6 +38,7 @@ type Machine interface {
 	Status(ctx context.Context) (talos.Status, error)
 	Version(ctx context.Context) (string, error)
 	BootID(ctx context.Context) (string, error)
+	BootTime(ctx context.Context) (time.Time, error)
 	Nodename(ctx context.Context) (string, error)
 	Config(ctx context.Context) (talos.Config, error)
 	Image(ctx context.Context) (talos.Image, error)
@@ -114,6 +115,9 @@ type Reader interface {
 
 // A Surveyor reads clusters without a cache. It is safe for concurrent use.
 type Surveyor struct {
+	// Settle is DaemonSetReader.Settle. It must be set before the first survey.
+	Settle time.Duration
+
 	reader client.Reader
 	open   Opener
 	clock  clock.PassiveClock
@@ -178,6 +182,7 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	o.readTargetVolumes(ctx, access, target)
 	o.readTargetVirtualIP(ctx, access, target)
 	o.matchNodes(ctx, nodes, target)
+	o.matchDaemonSets(ctx, access, nodes, target, s.Settle)
 	o.matchControlPlane(ctx, access, nodes, target)
 	f := o.facts(facts.Survey)
 	f.Rollout.Blocked, f.Rollout.TalosBlocked = o.preflight(ctx, access, f, nodes.all(), target)

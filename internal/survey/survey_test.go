@@ -26,7 +26,7 @@ var sameFacts = cmp.Options{
 		facts.Known[int]{}, facts.Known[facts.Live]{}, facts.Known[facts.Node]{}, facts.Known[string]{}, facts.Known[bool]{},
 		facts.Known[facts.MemberID]{}, facts.Known[[]facts.Member]{}, facts.Known[[]facts.Alarm]{},
 		facts.Known[talos.EtcdStatus]{}, facts.Known[talos.Config]{}, facts.Known[talos.Image]{}, facts.Known[[]string]{},
-		facts.Known[[]facts.Volume]{}, facts.Known[Disks]{}, facts.Known[[]talos.Link]{},
+		facts.Known[[]facts.Volume]{}, facts.Known[Disks]{}, facts.Known[[]talos.Link]{}, facts.Known[[]facts.LocalVolume]{},
 	),
 }
 
@@ -101,7 +101,7 @@ func TestReachableCluster(t *testing.T) {
 				EtcdLastEvent: "Started task etcd",
 				Member:        facts.Of(facts.MemberID(i + 1)),
 			}),
-			Node: facts.Of(n), Volumes: facts.Of[[]facts.Volume](nil),
+			Node: facts.Of(n), Volumes: facts.Of[[]facts.Volume](nil), LocalVolumes: facts.NotQueried[[]facts.LocalVolume](),
 		})
 		want.Etcd.Views = append(
 			want.Etcd.Views,

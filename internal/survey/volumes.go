@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/maesh/provider-ichor/internal/eviction"
 )
 
 // attachedVolumes returns the volumes that are attached to a Node and that a drain will detach. Each is named after its PersistentVolume,
@@ -55,18 +55,18 @@ func remainingVolumes(
 	node string,
 	evictable []string,
 ) (volumes []string, caveat string, err error) {
-	l, err := kube.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", node).String()})
+	pods, err := eviction.PodsOn(ctx, kube, node)
 	if err != nil {
-		return nil, "", fmt.Errorf("cannot list the pods on Node %q: %w", node, err)
+		return nil, "", err
 	}
 	var caveats []string
-	for i := range l.Items {
-		p := &l.Items[i]
-		name := p.GetNamespace() + "/" + p.GetName()
-		if p.Spec.NodeName != node || slices.Contains(evictable, name) {
+	for i := range pods {
+		p := &pods[i]
+		name := eviction.Name(p)
+		if slices.Contains(evictable, name) {
 			continue
 		}
-		for _, claim := range volumeClaimsOf(p) {
+		for _, claim := range eviction.ClaimsOf(p) {
 			c, err := kube.CoreV1().PersistentVolumeClaims(p.GetNamespace()).Get(ctx, claim, metav1.GetOptions{})
 			if err != nil {
 				caveats = append(
@@ -84,19 +84,4 @@ func remainingVolumes(
 		caveat = " (" + strings.Join(caveats, "; ") + ")"
 	}
 	return volumes, caveat, nil
-}
-
-// volumeClaimsOf returns the names of the PersistentVolumeClaims that a pod uses. Kubernetes names the claim of an ephemeral volume after
-// the pod and the volume.
-func volumeClaimsOf(p *corev1.Pod) []string {
-	var claims []string
-	for _, v := range p.Spec.Volumes {
-		switch {
-		case v.PersistentVolumeClaim != nil:
-			claims = append(claims, v.PersistentVolumeClaim.ClaimName)
-		case v.Ephemeral != nil:
-			claims = append(claims, p.GetName()+"-"+v.Name)
-		}
-	}
-	return claims
 }

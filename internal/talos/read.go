@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 	"unicode/utf8"
 
 	"github.com/cosi-project/runtime/pkg/resource"
@@ -166,6 +167,24 @@ func (c *Client) BootID(ctx context.Context) (string, error) {
 		return "", &Error{Op: op, Address: c.address, Class: Other, Err: errors.New("the machine returned no boot ID")}
 	}
 	return text, err
+}
+
+// maxKernelStatistics limits /proc/stat, which has a line for each CPU and a number for each interrupt.
+const maxKernelStatistics = 4 << 20
+
+// BootTime reads when the kernel was started, according to the clock of the machine.
+func (c *Client) BootTime(ctx context.Context) (time.Time, error) {
+	const op = "read the boot time"
+	text, err := c.readFile(ctx, op, "/proc/stat", maxKernelStatistics)
+	if err != nil {
+		return time.Time{}, err
+	}
+	var seconds int64
+	_, rest, _ := strings.Cut(text, "\nbtime ")
+	if _, err := fmt.Sscan(rest, &seconds); err != nil {
+		return time.Time{}, &Error{Op: op, Address: c.address, Class: Other, Err: errors.New("the machine returned no boot time")}
+	}
+	return time.Unix(seconds, 0), nil
 }
 
 // readFile returns the content of a file of at most limit bytes.

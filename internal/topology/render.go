@@ -114,6 +114,16 @@ func renderPlanned(in *Input, p Plan, m Planned) metav1.Object {
 	if hasVM {
 		meta.AddAnnotations(o, map[string]string{topology.AnnotationVM: vm.resource(in)})
 	}
+	if hasVM && vm.Predecessor != "" {
+		meta.AddAnnotations(o, map[string]string{topology.AnnotationReplaces: in.Machines[vm.Predecessor].Object.Status.AtProvider.NodeName})
+	}
+	switch m.Check {
+	case planner.CheckRequested:
+		meta.AddAnnotations(o, map[string]string{topology.AnnotationCheckVolumes: topology.CheckRequested})
+	case planner.CheckAlternative:
+		meta.AddAnnotations(o, map[string]string{topology.AnnotationCheckVolumes: topology.CheckAlternative})
+	case planner.NoCheck:
+	}
 	return o
 }
 

@@ -12,6 +12,7 @@ import (
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	ctrlwebhook "sigs.k8s.io/controller-runtime/pkg/webhook"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
@@ -23,9 +24,9 @@ import (
 
 // setupClasses registers the webhooks for classes and their resources. They read no class, so they work if the TalosMachineClass
 // kind is not activated. The deny handlers only explain: the matchConditions in package/webhooks.yaml select the forbidden writes.
-func setupClasses(s ctrlwebhook.Server, kinds apimeta.RESTMapper) {
+func setupClasses(s ctrlwebhook.Server, kinds apimeta.RESTMapper, reader client.Reader) {
 	for at, handler := range map[string]admission.HandlerFunc{
-		"/validate-class":               classValidator{kinds}.validate,
+		"/validate-class":               classValidator{kinds, reader}.validate,
 		"/class-approval-without-right": denyClassApproval,
 		"/class-approval-composed":      denyComposedClassApproval,
 		"/class-resource-without-right": denyClassResourceWrite,
@@ -35,10 +36,13 @@ func setupClasses(s ctrlwebhook.Server, kinds apimeta.RESTMapper) {
 	}
 }
 
-type classValidator struct{ kinds apimeta.RESTMapper }
+type classValidator struct {
+	kinds  apimeta.RESTMapper
+	reader client.Reader
+}
 
 // validate rejects an invalid class, unless the stored class has the same problem.
-func (v classValidator) validate(_ context.Context, r admission.Request) admission.Response {
+func (v classValidator) validate(ctx context.Context, r admission.Request) admission.Response {
 	now, before := &v1alpha1.TalosMachineClass{}, &v1alpha1.TalosMachineClass{}
 	if err := json.Unmarshal(r.Object.Raw, now); err != nil {
 		return toResponse(fmt.Errorf("cannot decode the TalosMachineClass: %w", err))
@@ -48,7 +52,7 @@ func (v classValidator) validate(_ context.Context, r admission.Request) admissi
 	}
 	err := machineclass.Validate(now)
 	if err == nil {
-		return v.checkKinds(before, now)
+		return v.checkKinds(before, now).WithWarnings(classReplacements(ctx, v.reader, before, now)...)
 	}
 	if before != nil {
 		if was := machineclass.Validate(before); was != nil && was.Error() == err.Error() {

@@ -77,6 +77,7 @@ func (v *topologyValidator) validate(ctx context.Context, r admission.Request) a
 	if err := v.configs.Topology(ctx, c, before, now, classes...); err != nil {
 		return toResponse(err).WithWarnings(warnings...)
 	}
+	warnings = append(warnings, topologyReplacements(before, now, classes)...)
 	stored := before
 	if stored == nil && c != nil { // The topology is created again for its cluster, whose machines may already have these settings.
 		stored = now

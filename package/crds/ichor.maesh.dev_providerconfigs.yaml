@@ -104,8 +104,8 @@ spec:
                   afterTimeout:
                     description: |-
                       AfterTimeout is the action when the drain for a reboot, an upgrade or a rollback times out. Wait keeps draining. Proceed restarts the
-                      machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns always
-                      wait. Default: Wait.
+                      machine with the remaining pods, unless an etcd check or a hold blocks it. Removals, resets and shutdowns always wait.
+                      Default: Wait.
                     maxLength: 32
                     type: string
                     x-kubernetes-validations:
@@ -157,7 +157,7 @@ spec:
                   timeout:
                     description: |-
                       Timeout is how long a drain may run before it is reported as stuck. The provider keeps retrying and never forces an eviction. During a
-                      rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
+                      rollout, a worker that times out is uncordoned and retried after the other workers, with a growing delay. Default: 10m.
                     type: string
                     x-kubernetes-validations:
                     - message: must be a positive duration, such as 10m or 1h30m

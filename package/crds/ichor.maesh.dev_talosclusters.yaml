@@ -522,6 +522,20 @@ spec:
                         maxItems: 16
                         type: array
                         x-kubernetes-list-type: atomic
+                      ignoreDaemonSets:
+                        description: |-
+                          IgnoreDaemonSets lists the DaemonSets that do not count toward the health of a machine, as `<namespace>/<name>` or `<namespace>/*`.
+                          Every other DaemonSet that has a ready pod on a Node before a change or a reboot must have one again afterward. Default: none.
+                        items:
+                          maxLength: 317
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be a namespace and a name, such as monitoring/node-exporter
+                              or monitoring/*
+                            rule: self.matches('^[-0-9a-z]+/([-0-9a-z.]+|[*])$')
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-type: set
                       maxUnavailable:
                         anyOf:
                         - type: integer
@@ -1047,6 +1061,11 @@ spec:
                   snapshot:
                     description: Snapshot describes the latest stored etcd snapshot.
                     properties:
+                      localVolumes:
+                        description: |-
+                          LocalVolumes describes the local PersistentVolumes of the control planes at that time. A restore plan shows it while the Kubernetes
+                          API is down.
+                        type: string
                       machine:
                         description: Machine is the name of the TalosMachine that
                           the snapshot was taken from.

@@ -254,6 +254,17 @@ spec:
                         type: string
                       type: array
                       x-kubernetes-list-type: atomic
+                    keptVolumes:
+                      description: KeptVolumes lists the Talos volumes whose data
+                        survives the removal of the machine from its last cluster.
+                      items:
+                        type: string
+                      type: array
+                      x-kubernetes-list-type: atomic
+                    lastCluster:
+                      description: LastCluster is the cluster that those volumes belong
+                        to, as namespace/name.
+                      type: string
                     message:
                       description: Message describes why the machine is unavailable,
                         and the next step.
@@ -267,6 +278,7 @@ spec:
 
                           - Free: approved, in maintenance mode and available.
                           - NotApproved: in maintenance mode, but not approved.
+                          - Reserved: available only to the cluster in lastCluster, because it has kept volumes of that cluster.
                           - Taken: in use by a TalosMachine.
                           - Unreachable: does not respond.
                           - NotBlank: not in maintenance mode.
@@ -278,6 +290,7 @@ spec:
                       - Unreachable
                       - NotBlank
                       - Refused
+                      - Reserved
                       type: string
                     takenBy:
                       description: TakenBy is the TalosMachine that uses this machine,

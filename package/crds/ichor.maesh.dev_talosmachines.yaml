@@ -244,8 +244,8 @@ spec:
                       afterTimeout:
                         description: |-
                           AfterTimeout is the action when the drain for a reboot, an upgrade or a rollback times out. Wait keeps draining. Proceed restarts the
-                          machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns always
-                          wait. Default: Wait.
+                          machine with the remaining pods, unless an etcd check or a hold blocks it. Removals, resets and shutdowns always wait.
+                          Default: Wait.
                         maxLength: 32
                         type: string
                         x-kubernetes-validations:
@@ -299,7 +299,7 @@ spec:
                       timeout:
                         description: |-
                           Timeout is how long a drain may run before it is reported as stuck. The provider keeps retrying and never forces an eviction. During a
-                          rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
+                          rollout, a worker that times out is uncordoned and retried after the other workers, with a growing delay. Default: 10m.
                         type: string
                         x-kubernetes-validations:
                         - message: must be a positive duration, such as 10m or 1h30m
@@ -612,6 +612,17 @@ spec:
                           still reset, but the removal does not wait for maintenance mode, and an unreachable machine needs no accept-unwiped-disk annotation.
                           A TalosMachineClass with destroysDisk sets it. Default: false.
                         type: boolean
+                      expendableVolumes:
+                        description: |-
+                          ExpendableVolumes names the local PersistentVolumes whose data may be destroyed with the machine. The entry `*` stands for all of
+                          them. Any other bound volume on the Node blocks a removal, a reset and a reinstall. A removal deletes the claims of expendable
+                          volumes, so that their pods can start elsewhere. Default: none.
+                        items:
+                          maxLength: 253
+                          type: string
+                        maxItems: 512
+                        type: array
+                        x-kubernetes-list-type: set
                       wipe:
                         description: |-
                           Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
@@ -862,6 +873,11 @@ spec:
                           the kubelets of the cluster were allowed to run at the last
                           comparison.
                         type: string
+                      onlyAPIServer:
+                        description: OnlyAPIServer is true if a change waits because
+                          no other control plane serves the Kubernetes API. The others
+                          are then changed first.
+                        type: boolean
                       pullFailed:
                         description: |-
                           PullFailed is the Kubernetes version or the Talos installer image that the machine has failed to pull. Pending configuration changes
@@ -1061,6 +1077,26 @@ spec:
                           is unset without such a patch.
                         type: string
                     type: object
+                  localVolumes:
+                    description: LocalVolumes lists the bound PersistentVolumes that
+                      the Node had when the provider last checked a removal of the
+                      machine.
+                    items:
+                      description: A LocalVolume is a bound PersistentVolume whose
+                        data is on one machine.
+                      properties:
+                        claim:
+                          description: Claim is its PersistentVolumeClaim, as namespace/name.
+                          type: string
+                        name:
+                          description: Name is the name of the PersistentVolume.
+                          type: string
+                      required:
+                      - claim
+                      - name
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
                   nodeMachineID:
                     description: NodeMachineID is the machine ID of that Node. It
                       is set only if the SMBIOS UUID does not identify the Node.

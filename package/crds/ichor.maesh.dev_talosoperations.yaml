@@ -484,6 +484,11 @@ spec:
                 description: Snapshot describes the snapshot that an EtcdSnapshot
                   operation stored.
                 properties:
+                  localVolumes:
+                    description: |-
+                      LocalVolumes describes the local PersistentVolumes of the control planes at that time. A restore plan shows it while the Kubernetes
+                      API is down.
+                    type: string
                   machine:
                     description: Machine is the name of the TalosMachine that the
                       snapshot was taken from.
@@ -550,6 +555,11 @@ spec:
                     talos:
                       description: Talos is the Talos version that the machine ran
                         when the operation started on it.
+                      type: string
+                    workedBefore:
+                      description: |-
+                        WorkedBefore lists the parts that must work again before the operation continues, separated by commas: each DaemonSet that had a
+                        ready pod on the Node, and `api-port` if its API server accepted direct connections. `*` means that they were unknown, so all count.
                       type: string
                   required:
                   - began

@@ -17,6 +17,15 @@ const (
 	AnnotationRecord = Group + "/record"
 	// AnnotationVM on a TalosMachine identifies its VM, as <kind>/<name>.
 	AnnotationVM = Group + "/vm"
+	// AnnotationCheckVolumes on a TalosMachine makes the provider keep reading its local volumes.
+	AnnotationCheckVolumes = Group + "/check-volumes"
+	// CheckRequested is the value of that annotation if the removal of the machine is requested.
+	CheckRequested = "Requested"
+	// CheckAlternative is its value if the machine could be removed instead of a blocked one.
+	CheckAlternative = "Alternative"
+	// AnnotationReplaces on a new TalosMachine names the Node of an outdated machine. The new machine is not ready until it runs the
+	// DaemonSets that are ready on that Node.
+	AnnotationReplaces = Group + "/replaces"
 	// AnnotationImageVersion on a TalosMachine holds the Talos version that its VM was created with, if its class has talosUpgrade:
 	// Replace. The provider does not upgrade the machine to another version.
 	AnnotationImageVersion = Group + "/image-version"

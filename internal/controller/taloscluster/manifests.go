@@ -88,6 +88,9 @@ func (j manifestsJob) apply(ctx context.Context, c *v1alpha1.TalosCluster) (time
 		return 0, reportAttempt(c, v1alpha1.TypeManifestsApplied, j.clock, err)
 	}
 	work := disruption.Work{Cluster: name(c), By: manifestsHolder(c), SingleStep: true, Inputs: act.Inputs{TalosCluster: c, Clients: clients}}
+	work.OnKeptEdit = func(what string) {
+		j.record.Event(c, event.Normal("KeptEdit", "Kept the edited "+what+". Compare it with the new default: talosctl get manifests -o yaml"))
+	}
 	o, err := j.runner.Run(ctx, work, clusterWorkflow(func(f facts.Cluster) step.Decision {
 		return upgrade.SyncManifests(f, progressOf(f, c, nil))
 	}))

@@ -39,7 +39,7 @@ type talosAPI interface {
 
 // observeMachines returns the status of each listed machine. It queries only the machines that no TalosMachine has claimed.
 func (r *reconciler) observeMachines(
-	ctx context.Context, namespace string, listed []v1alpha1.InventoryMachine,
+	ctx context.Context, namespace string, listed []v1alpha1.InventoryMachine, before ...v1alpha1.InventoryMachineStatus,
 ) ([]v1alpha1.InventoryMachineStatus, error) {
 	machines := &v1alpha1.TalosMachineList{}
 	if err := r.kube.List(ctx, machines); err != nil {
@@ -69,6 +69,7 @@ func (r *reconciler) observeMachines(
 	}
 	_ = g.Wait() // Query errors are reported in the state of each machine.
 	refuseDuplicates(out)
+	trackKeptVolumes(out, before, machines.Items)
 	return out, ctx.Err()
 }
 

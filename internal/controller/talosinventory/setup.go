@@ -64,7 +64,7 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 		return reconcile.Result{}, client.IgnoreNotFound(err)
 	}
 	before := inventory.Status.DeepCopy()
-	machines, err := r.observeMachines(ctx, inventory.GetNamespace(), inventory.Spec.Machines)
+	machines, err := r.observeMachines(ctx, inventory.GetNamespace(), inventory.Spec.Machines, before.Machines...)
 	if err != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot observe the machines of TalosInventory %q: %w", req.Name, err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/controller/talosmachine/status"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/volume"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
@@ -138,25 +139,12 @@ func (e *external) upgradeProgress(s configure.State) (reason xpv2.ConditionReas
 func (v configWorkflow) report(o step.Outcome) {
 	v.setInstallerPullStatus(o)
 	v.drift.NoteOutcome(v.mg, o)
+	if o.Observed.Source == facts.Survey {
+		v.mg.Status.AtProvider.Config.OnlyAPIServer = o.Reason == reasons.WaitingForAPIServer
+	}
 	switch o.Result {
 	case step.Acted:
-		reason, done := reasons.Rebooting, eventReboot
-		switch o.Step {
-		case step.Confirm:
-			reason, done = reasons.Verifying, eventConfigChanged
-			v.recordDuration()
-		case step.Try, step.Revert, step.Discard, step.UpdateNode:
-			reason, done = reasons.Verifying, eventConfigChanged
-		case step.RecordFailure:
-			reason, done = v.revertReason(), eventConfigReverted
-		case step.Postpone:
-			reason, done = reasons.NeedsReboot, eventRebootWaits
-		case step.InstallTalos:
-			reason, done = reasons.Upgrading, eventUpgrade
-		default: // The remaining steps belong to a reboot.
-		}
-		v.markNotApplied(reason, o.Message)
-		v.marker.record.Event(v.mg, event.Normal(done, o.Message))
+		v.reportStep(o)
 	case step.Waits:
 		v.markNotApplied(v.waitReason(o), o.Message)
 		if o.Reason != reasons.WaitingForTurn || o.Next { // Thousands may be queued, so only the next one gets an event.
@@ -177,6 +165,26 @@ func (v configWorkflow) report(o step.Outcome) {
 			"minutes",
 			v.config.Upgrade.Version))
 	}
+}
+
+func (v configWorkflow) reportStep(o step.Outcome) {
+	reason, done := reasons.Rebooting, eventReboot
+	switch o.Step {
+	case step.Confirm:
+		reason, done = reasons.Verifying, eventConfigChanged
+		v.recordDuration()
+	case step.Try, step.Revert, step.Discard, step.UpdateNode:
+		reason, done = reasons.Verifying, eventConfigChanged
+	case step.RecordFailure:
+		reason, done = v.revertReason(), eventConfigReverted
+	case step.Postpone:
+		reason, done = reasons.NeedsReboot, eventRebootWaits
+	case step.InstallTalos:
+		reason, done = reasons.Upgrading, eventUpgrade
+	default: // The remaining steps belong to a reboot.
+	}
+	v.markNotApplied(reason, o.Message)
+	v.marker.record.Event(v.mg, event.Normal(done, o.Message))
 }
 
 // recordDuration records how long the change took from the time the machine acquired the lock.

@@ -55,7 +55,11 @@ func (e *external) install(ctx context.Context, mg *v1alpha1.TalosMachine) error
 		}
 		return fmt.Errorf("the state of TalosMachine %q changed before its configuration was applied; retrying", mg.GetName())
 	}
-	e.requeueAfterWait(mg)
+	if e.requeueAfterWait(mg); rejoin.Lost(f, idOf(mg)) {
+		if refusal := e.checkOverwrite(ctx, mg, f); refusal != nil {
+			return refusal
+		}
+	}
 	in, err := e.firstConfig(ctx, mg)
 	if markError(mg, err); err != nil {
 		return err

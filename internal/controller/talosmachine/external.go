@@ -67,7 +67,8 @@ type external struct {
 func (e *external) Observe(ctx context.Context, mg *v1alpha1.TalosMachine) (managed.ExternalObservation, error) {
 	e.before = slices.Clone(mg.Status.Conditions)
 	err := e.observe(ctx, mg)
-	if e.report(mg, err); err != nil {
+	e.report(mg, err)
+	if e.markUnprovenReplacement(ctx, mg); err != nil {
 		return managed.ExternalObservation{}, err
 	}
 	if e.observed.phase >= phaseConfigured && e.observed.action == noAction && !e.observed.absent {

@@ -175,7 +175,7 @@ func (e *external) verifyIdentity(ctx context.Context, mg *v1alpha1.TalosMachine
 		return f, fmt.Errorf("cannot survey the cluster: %w", err)
 	}
 	f = e.trackInstall(mg, e.withLiveState(f, mg, e.observed.Live))
-	status.SetSurveyed(mg, f, e.marker.clock.Now())
+	status.SetSurveyed(mg, e.withLocalVolumes(ctx, mg, f), e.marker.clock.Now())
 	m, _ := f.Machine(idOf(mg))
 	if mg.PinnedUUID() == "" { // The cached facts may be older than the first observation of this machine.
 		if m.SameMachine, err = e.duplicates(ctx, mg); err != nil {
@@ -218,7 +218,7 @@ func (e *external) cachedFacts(ctx context.Context, mg *v1alpha1.TalosMachine, f
 func (e *external) observeUnreachable(ctx context.Context, mg *v1alpha1.TalosMachine, cause error) (err error) {
 	f, _ := e.cache.Cluster(ctx, clusterOf(mg), 0) // The machine's own error matters more.
 	f = f.WithMachine(idOf(mg), func(m *facts.Machine) { e.cache.RefreshNode(clusterOf(mg), m, mg) })
-	switch expected := e.reportUnreachable(mg, f, cause); {
+	switch expected := e.reportUnreachable(mg, e.withLocalVolumes(ctx, mg, f), cause); {
 	case e.observed.locked: // The change may be the cause. Update keeps the lock, so that no other machine is changed meanwhile.
 		e.observed.drift.Config, err = e.drift.LastChange(mg, e.clients.Drain())
 		e.observed.action, e.observed.drift.Config.Underway, e.observed.lockedSince = actionReconfigure, true, time.Time{}

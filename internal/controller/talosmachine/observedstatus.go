@@ -19,6 +19,7 @@ import (
 func (e *external) setReplacedStatus(ctx context.Context, mg *v1alpha1.TalosMachine) {
 	f, _ := e.cache.Cluster(ctx, clusterOf(mg), 0) // The identity mismatch matters more.
 	f = e.withLiveState(f, mg, e.observed.Live).WithMachine(idOf(mg), func(m *facts.Machine) { survey.SetSpecFacts(m, mg) })
+	f = e.withLocalVolumes(ctx, mg, f)
 	m, ok := f.Machine(idOf(mg))
 	if status.SetNodeNotReadySince(mg, m, e.marker.clock.Now()); ok {
 		status.MarkRemovable(mg, f, m)

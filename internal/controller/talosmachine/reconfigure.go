@@ -33,6 +33,11 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 			Revision: spec.Revision(e.cluster), Repeated: c.IsRepetition(),
 		},
 	}
+	if c.Last.IsOpen() {
+		w.Change.Record.Postponements, w.Change.Record.Blockers = c.Last.Postponements, string(c.Last.Blockers)
+		w.Drain.First = c.Last.Blockers.List()
+		c.BlockersRemain = c.SincePostponed < c.Backoff && e.blockersRemain(ctx, mg, w.Drain)
+	}
 	if configure.Verdict(c) != configure.InSync { // Otherwise it was read from disk, and a confirmation has nothing to apply.
 		w.Change.Config = e.observed.drift.Desired
 	}

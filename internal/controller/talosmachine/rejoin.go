@@ -38,6 +38,11 @@ func (e *external) observeMaintenance(ctx context.Context, mg *v1alpha1.TalosMac
 	if o.locked {
 		o.action = actionRejoin // The rejoin workflow releases a lock that is no longer needed.
 	}
+	if send, ok := d.(step.Act); ok && lost && send.Step == step.Install {
+		if refusal := e.checkOverwrite(ctx, mg, f); refusal != nil {
+			d = step.Refuse{Refusal: refusal}
+		}
+	}
 	switch send, ok := d.(step.Act); {
 	case !ok:
 		o.phase, o.detail = waitingPhase(mg, f, d)
@@ -151,9 +156,17 @@ func (v rejoinWorkflow) Next(f facts.Cluster) step.Decision {
 }
 
 // Prepare implements disruption.Preparer.
-func (v rejoinWorkflow) Prepare(ctx context.Context, d step.Act, in *act.Inputs) (err error) {
-	if d.Step == step.Install {
-		in.Install, err = v.firstConfig(ctx, v.mg)
+func (v rejoinWorkflow) Prepare(ctx context.Context, d step.Act, in *act.Inputs) error {
+	if d.Step != step.Install {
+		return nil
 	}
+	f, err := v.surveyCluster(ctx, v.mg)
+	if err != nil {
+		return err
+	}
+	if refusal := v.checkOverwrite(ctx, v.mg, f); refusal != nil { // Observe may have expected another step.
+		return refusal
+	}
+	in.Install, err = v.firstConfig(ctx, v.mg)
 	return err
 }

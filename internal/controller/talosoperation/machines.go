@@ -35,8 +35,9 @@ func (p *reconcileState) reconcileMachines(ctx context.Context, cluster *v1alpha
 	if err := p.recordEnding(ctx); err != nil {
 		return reconcile.Result{}, err
 	}
-	p.steps = p.request.Steps(f)
 	next := operation.Next(f, p.request)
+	f = p.withLocalVolumes(ctx, cluster, f, p.request.AtRisk(f))
+	p.steps = p.request.Steps(f)
 	started := slices.DeleteFunc(slices.Clone(next), func(id facts.MachineID) bool { return p.request.Turns[id].BootID == "" })
 	return p.advance(ctx, cluster, f, next, started)
 }
@@ -169,6 +170,8 @@ func (p *reconcileState) loadTargets(ctx context.Context, f facts.Cluster) (stal
 				Talos:      t.Talos,
 				NodeBefore: facts.Readiness(t.NodeBefore),
 				Done:       t.Ended != nil,
+
+				WorkedBefore: facts.Names(t.WorkedBefore),
 			}
 		}
 	}
@@ -270,6 +273,7 @@ func (p *reconcileState) recordMachineStart(ctx context.Context, m facts.Machine
 	p.record.RollbackTo = p.request.RollbackTo
 	p.record.Turns = append(p.record.Turns, v1alpha1.OperationTurn{
 		Machine: m.Name, BootID: boot, Talos: talos, NodeBefore: string(m.Readiness()), Began: metav1.NewTime(p.clock.Now()),
+		WorkedBefore: string(m.WorkingParts()),
 	})
 	return p.write(ctx, func() { meta.AddFinalizer(p.op, v1alpha1.FinalizerOperation) })
 }

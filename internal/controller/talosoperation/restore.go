@@ -46,6 +46,7 @@ func (p *reconcileState) restore(ctx context.Context, cluster *v1alpha1.TalosClu
 		r.Planned = s.Candidate()
 		obstacle = restore.CheckObstacle(f, r)
 	}
+	r.LocalVolumes = p.controlPlaneVolumes(ctx, cluster, f)
 	p.steps = restore.Steps(f, r)
 	switch {
 	case f.Gone, r.Stopped && !r.HasStarted(f):

@@ -138,6 +138,7 @@ func (p *reconcileState) finishSnapshot(
 ) error {
 	o := v1alpha1.SnapshotObservation{
 		Name: s.Name, TakenAt: metav1.NewTime(s.TakenAt), Machine: s.Machine, Revision: s.Revision, Size: s.Size, SHA256: s.SHA256,
+		LocalVolumes: p.controlPlaneVolumes(ctx, cluster, f),
 	}
 	last, err := cluster.LastSnapshot()
 	if err != nil || last == nil || last.TakenAt.Before(&o.TakenAt) {

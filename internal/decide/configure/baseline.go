@@ -21,3 +21,20 @@ func (h change) nextBaseline() facts.Readiness {
 	}
 	return now
 }
+
+// requiredParts returns the parts of the machine that must work before the last change counts as healthy.
+func (c Config) requiredParts() facts.Names {
+	if !c.Last.IsOpen() || c.Last.Postponed {
+		return ""
+	}
+	return c.Last.WorkedBefore
+}
+
+// nextParts is like nextBaseline, for the working parts.
+func (h change) nextParts() facts.Names {
+	names, last := h.Machine.WorkingParts().List(), h.c.Last
+	if (last.IsOpen() || last.Recovering) && !last.Postponed {
+		names = append(names, last.WorkedBefore.List()...)
+	}
+	return facts.NamesOf(names...)
+}

@@ -36,7 +36,7 @@ func Next(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 		return step.Refuse{Refusal: guard.Identity(f, t), Lock: step.ReleaseLock}
 	}
 	h := change{Reboot: reboot.Reboot{Target: step.NewTarget(f, m), Purpose: " to apply its new configuration", Recent: c.Recent}, c: c}
-	h.NodeBefore = c.requiredReadiness()
+	h.NodeBefore, h.WorkedBefore = c.requiredReadiness(), c.requiredParts()
 	h.describeUpgrade()
 	if c.Underway {
 		h.Advice = c.remediation(m.Role)
@@ -50,7 +50,7 @@ func (h change) decide() step.Decision {
 	case nil:
 		return step.Done{}
 	case step.Act:
-		d.NodeBefore = h.nextBaseline()
+		d.NodeBefore, d.WorkedBefore = h.nextBaseline(), h.nextParts()
 		return d
 	default:
 		return h.SetLockAction(d, h.c.Underway, h.isPostponed())
@@ -220,37 +220,6 @@ func (h change) waitForUnreachable() step.Decision {
 	}
 	return h.Wait(reasons.MachineUnreachable, "%s is unreachable (%s), so its configuration is not changed. Bring it back online",
 		h.Machine.Name, h.Machine.Live.Why())
-}
-
-// postpone defers the change of a worker whose drain has timed out, so that the pods of one machine cannot block the rollout
-// indefinitely. Control planes are never postponed: they are updated first, so a blocked control plane blocks the whole rollout.
-func (h change) postpone() step.Decision {
-	node, _ := h.Machine.Node.Get()
-	proceeds := !node.ProceedAt.IsZero() && h.verdict() == Staged
-	if !h.c.Overdue || h.Machine.Role != facts.Worker || !node.OwnCordon || len(node.Evictable) == 0 || proceeds {
-		return nil
-	}
-	return h.Act(step.Postpone, "The drain of Node %s timed out (spec.forProvider.drain.timeout). Postponing the change and "+
-		"uncordoning the Node. Remaining pods (%d): %s",
-		node.Name, len(node.Evictable), step.Summarize(node.Evictable))
-}
-
-// isPostponed reports whether the change was deferred because the drain of the machine timed out.
-func (h change) isPostponed() bool {
-	return h.c.Last.Postponed && (h.verdict() == Staged || (h.c.Drain && h.c.Last.Change == h.c.ID()))
-}
-
-// retryPostponed restarts a postponed change, with the same checks as the first attempt.
-func (h change) retryPostponed() step.Decision {
-	if !h.isPostponed() {
-		return nil
-	}
-	if wait, ok := h.checkOrder().(step.Wait); ok {
-		wait.Message = fmt.Sprintf("The drain of %s timed out, so its change was postponed and is retried after the other machines. %s",
-			h.Machine.Name, wait.Message)
-		return wait
-	}
-	return step.First(h.checkGuards, h.stage)
 }
 
 // checkGuards returns a refusal if the machine must not be changed now, or nil. A Talos upgrade must pass the reboot guards before it is

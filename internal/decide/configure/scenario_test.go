@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/datadriven"
 
@@ -85,6 +86,13 @@ func afterKeyChange(v volume.Format, activeIn string) Config {
 	c.Volumes, c.Last, c.Underway = []volume.Format{{Name: "EPHEMERAL"}, v}, Last{Change: "c1"}, true
 	c.Keys = Keys{ActiveIn: activeIn, Unmodified: true, Changed: beforeKeyChange(v, Keys{}).ChangedKeys()}
 	return c
+}
+
+// postponedTwice returns a change whose second drain has timed out five minutes ago.
+func postponedTwice(blockersRemain bool) Config {
+	c := compared(facts.Of(false), facts.Of(true), facts.Of(true))
+	c.Last, c.BlockersRemain = Last{Change: "c1", Postponed: true, Postponements: 2, Blockers: "apps/db"}, blockersRemain
+	return Timing{SinceRecord: 5 * time.Minute, DrainTimeout: 10 * time.Minute}.Apply(c)
 }
 
 // configs are the configurations that stories speak of.
@@ -196,6 +204,19 @@ var configs = map[string]Config{
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(true), NeedsReboot: facts.Of(true),
 		Change: "c1", Last: Last{Change: "c1", Postponed: true}, Underway: true,
 	},
+	"too-long-again": {
+		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(true), NeedsReboot: facts.Of(true),
+		Change: "c1", Last: Last{Change: "c1", Blockers: "apps/db"}, Underway: true, Overdue: true,
+	},
+	"backing-off": postponedTwice(true),
+	"unblocked":   postponedTwice(false),
+	"tried-with-agents": {
+		BootID: boot, Active: facts.Of(true), Persistent: facts.Of(false), Last: Last{Change: "c1", WorkedBefore: "api-port,cni"}, Underway: true,
+	},
+	"corrects-agents": {
+		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
+		Change: "c2", Last: Last{Change: "c1", WorkedBefore: "cni"}, Underway: true,
+	},
 	"older":           upgrade(Upgrade{}, Config{}),
 	"older-at-reboot": upgrade(Upgrade{WithReboot: true}, Config{}),
 	"saves": {
@@ -273,6 +294,9 @@ func TestScenarios(t *testing.T) {
 		detail := ""
 		if m, _ := f.Machine(target); m.Readiness() == facts.NodeNotReady && act.Step == step.Try {
 			detail = fmt.Sprintf("  baseline: %s\n", act.NodeBefore)
+		}
+		if act.Step == step.Try && act.WorkedBefore != "" {
+			detail += fmt.Sprintf("  working parts: %s\n", act.WorkedBefore)
 		}
 		if act.PowerCycle && act.Step != step.Rollback {
 			detail = "  through the firmware\n"

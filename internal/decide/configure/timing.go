@@ -9,6 +9,9 @@ import (
 // recoveryTries is how long, in try timeouts, a Node may stay affected after the start of a change that was reverted.
 const recoveryTries = 3
 
+// maxBackoff limits the delay between two drains. Some budgets open only after a cordon, so the attempts never stop.
+const maxBackoff = 4 * time.Hour
+
 // Timing holds the elapsed times and the limits of the last change of a machine.
 type Timing struct {
 	// Tried is true if the change was applied in try mode.
@@ -28,6 +31,9 @@ func (t Timing) Apply(c Config) Config {
 	c.Unmonitored = isRunning && t.Tried && !c.Trying && t.MissedEnd
 	c.Last.Recovering = !c.Last.Kept && t.SinceRecord < recoveryTries*t.TryTimeout
 	c.Recent = c.Underway && c.Last.IsOpen() && t.SinceLock < t.Settle
+	if n := c.Last.Postponements; c.Last.Postponed && n > 0 {
+		c.Backoff, c.SincePostponed = min(min(t.DrainTimeout, maxBackoff)<<min(n-1, 16), maxBackoff), t.SinceRecord
+	}
 	return c
 }
 

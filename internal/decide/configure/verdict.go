@@ -1,6 +1,8 @@
 package configure
 
 import (
+	"time"
+
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rollout"
 	"github.com/maesh/provider-ichor/internal/decide/volume"
@@ -80,6 +82,10 @@ type Config struct {
 	Unmonitored bool
 	// Overdue is true once the last change has exceeded the drain timeout.
 	Overdue bool
+	// Backoff is the delay before a postponed drain is retried, and SincePostponed is the part of it that has elapsed.
+	Backoff, SincePostponed time.Duration
+	// BlockersRemain is true if a pod that has blocked that drain still cannot be evicted.
+	BlockersRemain bool
 	// Tentative is true if the machine runs a configuration in try mode that differs from the configuration on its disk.
 	Tentative bool
 	// AwaitsRevert is true if the machine runs a try that must not be confirmed or replaced, and that the provider cannot revert because the
@@ -138,6 +144,9 @@ type Last struct {
 	Kept, Reverted bool
 	// Postponed is true if the change was deferred because the drain timed out.
 	Postponed bool
+	// Postponements counts the drains that have timed out in a row. Blockers are the pods that have caused the last timeout.
+	Postponements int
+	Blockers      facts.Names
 	// Started is true if the drain for the change has started, but the change has not been applied yet.
 	Started bool
 	// Repeated is true if the change is in its second try.
@@ -150,6 +159,8 @@ type Last struct {
 	With string
 	// NodeBefore is the state of the Node before the change.
 	NodeBefore facts.Readiness
+	// WorkedBefore holds the working parts of the machine before the change.
+	WorkedBefore facts.Names
 	// Recovering is true for some minutes after a change that was reverted. The Node may still be affected by that change.
 	Recovering bool
 	// Why is the error with which the machine rejected the change, or empty.

@@ -202,6 +202,12 @@ type Machine struct {
 	// Volumes are the user-defined volumes and those in Wipe. They are read from the machine only for the target of a survey, and from the
 	// status otherwise.
 	Volumes Known[[]Volume]
+	// LocalVolumes are the PersistentVolumes on the machine. They are queried only for work that may destroy them.
+	LocalVolumes Known[[]LocalVolume]
+	// Expendable names the local volumes whose loss a user has accepted. LastLocalVolumes names those in the status.
+	Expendable, LastLocalVolumes Names
+	// HasTalos is true if a machine in maintenance mode has Talos on a disk, so that its configuration overwrites nothing.
+	HasTalos bool
 
 	// MayHoldVirtualIP is true if the machine holds a virtual IP, or if that cannot be read. It is set only for a target of a survey that is
 	// being removed.
@@ -248,11 +254,15 @@ type Machine struct {
 	// Live is the state that the machine reports. It is unknown if the machine is unreachable or does not belong to this cluster.
 	Live Known[Live]
 
-	// ServingProblem explains why a control plane cannot serve the Kubernetes API, or is empty. It is set for the target of a survey, and
-	// for all control planes before the removal of one starts. In that case, it covers only the API server.
+	// StaticPodProblem explains why a static pod of a running control plane does not work, or is empty. It is set for the target of a survey.
+	StaticPodProblem string
+	// ServingProblem explains why a control plane cannot serve the Kubernetes API, or is empty. It is set for all control planes if the
+	// target of a survey is one, unless its removal has started.
 	ServingProblem string
 	// ServingUnknown reports whether ServingProblem is a failed read, so that the API server may be serving.
 	ServingUnknown bool
+	// APIPort is set for the target of a survey. Only its earlier state shows whether a firewall or a failure causes a refusal.
+	APIPort PortState
 
 	// Node is the Node of the machine, read from the Kubernetes API of the workload cluster.
 	Node Known[Node]
@@ -303,6 +313,8 @@ type Config struct {
 	UnmetCheck string
 	// Stopped explains that the pending change has failed on a machine that was since removed, or is empty.
 	Stopped string
+	// IsOnlyServer is true if the change waits because no other control plane serves the Kubernetes API.
+	IsOnlyServer bool
 	// Postponed is when the change was postponed because the drain timed out, or zero.
 	Postponed time.Time
 	// Unreachable is true if the machine did not respond as a member of its cluster when it was last observed.
@@ -328,8 +340,8 @@ type Record struct {
 	Reset bool
 	// Resets is the number of reset attempts, including the current one. Resending a reset within the same boot is not a new attempt.
 	Resets int
-	// KeptOut is true if the provider has stopped resetting the machine because no reset wiped it. The provider then only keeps the machine
-	// out of etcd.
+	// KeptOut is true if the provider only keeps the machine out of etcd. Either no reset has wiped it, or Resets is zero and the machine has
+	// failed with local volumes that must not be destroyed yet.
 	KeptOut bool
 	// VirtualIPMoves is the number of attempts to move a virtual IP to another machine, and VirtualIPMoveAt is the time of the last one.
 	VirtualIPMoves  int

@@ -36,6 +36,10 @@ type Node struct {
 	TerminatedBy time.Time
 	// Attached is the sorted list of volumes that are still attached to the Node.
 	Attached []string
+	// DaemonSets are those that should run on the Node, except for ignored ones. They are read only for the target of a survey.
+	DaemonSets []DaemonSet
+	// BootedAt is when the machine booted. It is read only with DaemonSets.
+	BootedAt time.Time
 }
 
 // TakesPods reports whether the Node of a machine is known to be Ready and schedulable, and its removal has not started.

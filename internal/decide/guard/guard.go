@@ -4,6 +4,8 @@
 package guard
 
 import (
+	"cmp"
+
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
@@ -12,8 +14,8 @@ import (
 func Leave(f facts.Cluster, t facts.MachineID) *Refusal { return runChecks(f, t, false, leaveChecks) }
 
 // Reboot runs all checks that precede a reboot. It verifies the machine identity, that etcd keeps quorum while the member is down, and
-// that no other control plane is out of service. The member still counts as a voter during the reboot. The only control plane may be
-// rebooted if the user accepts downtime. So may the last Node that can run the provider.
+// that no other control plane is out of service or needs this API server. The member still counts as a voter during the
+// reboot. The only control plane may be rebooted if the user accepts downtime. So may the last Node that can run the provider.
 func Reboot(f facts.Cluster, t facts.MachineID) *Refusal {
 	if r := outage(f, t); r != nil {
 		return r
@@ -29,7 +31,7 @@ func outage(f facts.Cluster, t facts.MachineID) *Refusal {
 	if r := runChecks(f, t, true, rebootChecks); r != nil {
 		return r
 	}
-	return Cordons(f, t)
+	return cmp.Or(Cordons(f, t), lastAPIServer(f, t))
 }
 
 // Defragment runs the checks that precede defragmentation, which blocks the target's etcd member while it rewrites its database. It

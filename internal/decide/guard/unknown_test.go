@@ -49,6 +49,13 @@ func TestUnknown(t *testing.T) {
 
 var unknownExceptions = []fixture.Exception[struct{}]{
 	{
+		Reason:    "No API server serves the provider, and the change or the reboot may be the repair.",
+		Decisions: []string{"Change", "Reboot"},
+		Facts:     []string{"target Machine.Node"},
+		From:      []string{"refuse WaitingForAPIServer"},
+		To:        []string{"allow"},
+	},
+	{
 		Reason: "etcd must stay operable while a minority is down. A member that is not known to be healthy cannot contradict the " +
 			"healthy voters.",
 		Decisions: []string{"Change", "CheckRemoval", "Defragment", "Leave", "Reboot", "Rejoin", "Teardown"},

@@ -102,7 +102,8 @@ const replaceAdvice = ". If it cannot be repaired, add a replacement and delete 
 func newMachineRun(f facts.Cluster, m facts.Machine, o Operation) machineRun {
 	h := machineRun{
 		Reboot: reboot.Reboot{
-			Target: step.NewTarget(f, m), Purpose: " as requested", By: o.Down, NodeBefore: o.Turns[m.ID].NodeBefore, Advice: replaceAdvice,
+			Target: step.NewTarget(f, m), Purpose: " as requested", By: o.Down, Advice: replaceAdvice,
+			NodeBefore: o.Turns[m.ID].NodeBefore, WorkedBefore: o.Turns[m.ID].WorkedBefore,
 		},
 		o: o, startBootID: o.Turns[m.ID].BootID,
 	}

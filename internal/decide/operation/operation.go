@@ -14,6 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
+	"github.com/maesh/provider-ichor/internal/decide/rejoin"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/volume"
 )
@@ -44,6 +45,8 @@ type MachineProgress struct {
 	Talos string
 	// NodeBefore is the state of its Node at that time.
 	NodeBefore facts.Readiness
+	// WorkedBefore holds the working parts of the machine at that time.
+	WorkedBefore facts.Names
 	// Done is true once the operation has finished with the machine.
 	Done bool
 }
@@ -59,7 +62,7 @@ func (o Operation) Steps(f facts.Cluster) []string {
 	case step.Shutdown:
 		return append(down, "shut down", "verify that the machine is powered off")
 	case step.Reset:
-		return slices.Concat(down[:4], o.describeWipes(f), []string{"verify maintenance mode"})
+		return slices.Concat(down[:4], o.describeWipes(f), volume.Steps(o.AtRisk(f)...), []string{"verify maintenance mode"})
 	case step.Rollback:
 		for _, m := range f.Machines {
 			if slices.Contains(o.Targets, m.ID) && !o.Turns[m.ID].Done && m.Previous.Talos != "" && !o.isRolledBack(m) {
@@ -79,10 +82,18 @@ func (o Operation) Steps(f facts.Cluster) []string {
 					fmt.Sprintf("configure %s (this overwrites %s unless Talos is still installed, as after a reset)", m.Name, m.Disk))
 			}
 		}
-		return append(steps, "verify that the machine is healthy")
+		return slices.Concat(steps, volume.Steps(o.AtRisk(f)...), []string{"verify that the machine is healthy"})
 	default:
 		return append(down, "reboot", "verify that the machine is healthy", "uncordon")
 	}
+}
+
+// AtRisk returns the unfinished targets whose local volumes the operation may destroy, in processing order.
+func (o Operation) AtRisk(f facts.Cluster) []facts.Machine {
+	if o.Down != step.Reset && o.Down != step.Install {
+		return nil
+	}
+	return slices.DeleteFunc(o.remaining(f), func(m facts.Machine) bool { return o.Down == step.Install && m.HasTalos })
 }
 
 // describeWipes returns the wipe that all targets have in common, and a step for each group of targets that loses more.
@@ -164,15 +175,16 @@ func (o Operation) runGuards(f facts.Cluster, t facts.MachineID) *guard.Refusal 
 		return r
 	}
 	switch o.Down {
-	case step.Install: // The machine is already out of service. The rejoin workflow runs its own guards.
-		return nil
+	case step.Install: // The machine is already out of service. The rejoin workflow runs its other guards.
+		m, _ := f.Machine(t)
+		return rejoin.CheckVolumes(f, m)
 	case step.Defragment:
 		return guard.Defragment(f, t)
 	case step.Rollback:
 		return cmp.Or(checkNextBoot(f, t), o.checkRollback(f, t))
 	case step.Reset:
 		m, _ := f.Machine(t)
-		return cmp.Or(guard.ProviderNode(f, t), guard.Reboot(f, t), volume.CheckReset(m))
+		return cmp.Or(guard.ProviderNode(f, t), guard.Reboot(f, t), volume.CheckReset(m), volume.CheckLocal(f, m))
 	case step.Shutdown:
 		return cmp.Or(checkNextBoot(f, t), guard.ProviderNode(f, t), guard.Reboot(f, t))
 	default:

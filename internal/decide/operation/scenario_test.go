@@ -2,6 +2,7 @@ package operation
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -197,6 +198,20 @@ func TestReinstall(t *testing.T) {
 		}
 		if got, refusal := Reinstall(f, f.Machines[0], tc.started, tc.ready); got != tc.want || (refusal != nil) != (got == NotInMaintenance) {
 			t.Errorf("%+v: got state %d and refusal %v", tc, got, refusal)
+		}
+	}
+}
+
+func TestStepsNameLocalVolumes(t *testing.T) {
+	f, err := fixture.Parse("prod\ncp-1 voter local=pv-0\nw-1 worker local=pv-1,pv-2")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = "lose the local PersistentVolumes on w-1: pv-1 (claim db/data-pv-1), pv-2 (claim db/data-pv-2)"
+	for down, isNamed := range map[step.Step]bool{step.Reset: true, step.Install: true, step.Reboot: false} {
+		o := Operation{Down: down, Targets: []facts.MachineID{"id-w-1"}}
+		if steps := o.Steps(f); slices.Contains(steps, want) != isNamed || (len(o.AtRisk(f)) > 0) != isNamed {
+			t.Errorf("the steps of %s are %q", down, steps)
 		}
 	}
 }

@@ -184,7 +184,7 @@ func checkRemovable(m *Machine) *wait {
 	switch {
 	case r.True(), r.False() && r.Reason == reasons.NotAllowed:
 		return nil
-	case r.False() && r.Reason == reasons.RolloutPaused:
+	case r.False() && (r.Reason == reasons.RolloutPaused || r.Reason == reasons.WaitingForWorkloads):
 		return waitFor(ReasonAwaitingCluster, "%s", r.Message)
 	case r.False():
 		return waitFor(ReasonRefused, "%s: %s", r.Reason, r.Message)

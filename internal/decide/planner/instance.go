@@ -24,6 +24,8 @@ type Instance struct {
 	IsReserving bool
 	// Unwanted is true if the machine no longer counts toward the size of its group. Leaving is true if its TalosMachine is being deleted.
 	Unwanted, Leaving bool
+	// Predecessor names an outdated machine whose DaemonSets this one must run before it is ready for the first time, or is empty.
+	Predecessor string
 	// Conflict names another machine that has the address that the VM reports.
 	Conflict string
 

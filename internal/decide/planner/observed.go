@@ -228,6 +228,8 @@ type Machine struct {
 	Voteless bool
 	// AwaitsReplacement is true if the machine has passed the checks of an upgrade to the desired Talos version, and is not upgraded.
 	AwaitsReplacement bool
+	// LocalData is the state of its local volumes at the last check of a removal.
+	LocalData LocalData
 	// RemovesMember is true if the provider may remove its etcd member while it is unreachable.
 	RemovesMember                        bool
 	Ready, Reachable, Removable, Removal Condition

@@ -104,6 +104,7 @@ func (p *planning) applyClasses() {
 	p.indexAddresses()
 	for _, g := range p.usableGroups() {
 		p.scaleUp(g)
+		p.assignPredecessors(g)
 	}
 	p.replaceOutdated()
 }
@@ -157,7 +158,8 @@ func (p *planning) keepMachines() {
 // desire adds a machine to the desired state, unless it is dropped now.
 func (p *planning) desire(e Entry, m *Machine) {
 	if r := p.out.Removal; r.Machine != e.Name || r.Step != Drop {
-		p.out.Machines = append(p.out.Machines, Desired{Entry: e, Observed: m, Allow: r.Machine == e.Name && r.Step == Allow})
+		isAllowed := r.Machine == e.Name && r.Step == Allow
+		p.out.Machines = append(p.out.Machines, Desired{Entry: e, Observed: m, Allow: isAllowed, Check: p.volumeCheck(m)})
 	}
 }
 

@@ -84,6 +84,26 @@ func TestPlan(t *testing.T) {
 		"OtherIsUnready": {outdated(func(o *Observed) { o.Machines[2].Ready = no }), "when these machines are ready: w-2"},
 		"SlowDeletion":   {outdated(func(o *Observed) { deleteVM(o, time.Minute) }), "when w-2 and its VM are deleted"},
 		"StuckDeletion":  {outdated(func(o *Observed) { deleteVM(o, time.Hour) }), "adds w-3"},
+		"NewestHasData":  {func(o *Observed) { o.Groups[1].Count, o.Machines[2].LocalData = 1, ExpendableData }, "deletion of TalosMachine w-1"},
+		"ListedHasData": {func(o *Observed) {
+			old := Entry{Name: "y", Role: Worker, Pool: "w", Source: FromSpec, Approved: true, At: "y"}
+			o.Groups, o.Listed, o.Pools = o.Groups[:1], []Entry{old, big}, []Pool{{Name: "w", Replicas: 1}}
+			o.VMs, o.Machines = o.VMs[:1], append(o.Machines[:1], Machine{Entry: old, Ready: yes, Joined: true, Removable: yes},
+				Machine{Entry: big, Ready: yes, Joined: true, LocalData: ProtectedData, Created: o.Now})
+		}, "deletion of TalosMachine y"},
+		"OutdatedHasExpendableData": {outdated(func(o *Observed) {
+			o.Groups[1].Count, o.VMs[2].Outdated, o.Machines[1].LocalData = 1, true, ExpendableData
+		}), "deletion of TalosMachine w-1"},
+		"VolumesDelayNoOtherRemoval": {func(o *Observed) {
+			o.Groups[1].Count, o.Machines[1].Deleting, o.Machines[1].Removal = 0, true, Condition{Status: "False", Reason: "LocalVolumes"}
+		}, "deletion of TalosMachine w-2"},
+		"VolumesDelayNoReplacement": {outdated(func(o *Observed) {
+			o.Groups[1].Count, o.Machines[2].Deleting, o.Machines[2].Removal = 1, true, Condition{Status: "False", Reason: "LocalVolumes"}
+		}), "adds w-3"},
+		"OutageKeepsData": {func(o *Observed) {
+			m := &o.Machines[2]
+			o.Groups[1].Count, m.LocalData, m.Ready, m.Removable = 1, ProtectedData, no, Condition{Status: "False", Reason: "LocalVolumes"}
+		}, "deletion of TalosMachine w-1"},
 		"MachineWithoutVM": {func(o *Observed) {
 			o.Groups[1].Count, o.VMs, o.Machines[2].Created = 1, o.VMs[:2], o.Now
 		}, "deletion of TalosMachine w-2"},

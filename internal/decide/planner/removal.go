@@ -92,8 +92,12 @@ func (p *planning) watchRemovals(leaving, candidates []*Machine) Removal {
 }
 
 // waitsFor reports whether the provider refuses the removal of a leaving machine until control plane m is removed. That happens if a
-// voter fails, or the number of control planes becomes even, after the leaving machine was dropped.
+// voter fails, or the number of control planes becomes even, after the leaving machine was dropped. A removal that waits for its local
+// volumes does not delay any other.
 func (p *planning) waitsFor(leaving, m *Machine) bool {
+	if leaving.keepsVolumes() {
+		return true
+	}
 	isAboutEtcd := slices.Contains([]string{
 		reasons.OtherMemberUnhealthy, reasons.QuorumWouldBreak, reasons.LearnerPresent, reasons.UnknownMembers, reasons.MembersDisagree,
 	}, leaving.Removal.Reason)

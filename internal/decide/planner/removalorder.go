@@ -21,10 +21,20 @@ func sortForRemoval(all []*Instance) {
 }
 
 // compareState sorts outdated machines first. Within those and the others, machines that have the allow-delete annotation, have not
-// joined or are not ready come first, and protected machines last. The annotation keeps the choice stable once a removal is starting.
+// joined or are not ready come first, and protected machines last. The annotation keeps the choice stable once a removal is starting,
+// unless the provider finds local data. The next machine is then checked, until one has none or all are known.
 func compareState(a, b *Instance) int {
-	return cmp.Or(TrueFirst(a.Outdated, b.Outdated), TrueFirst(a.Machine == nil, b.Machine == nil), TrueFirst(a.isAllowed(), b.isAllowed()),
-		TrueFirst(!a.isProtected(), !b.isProtected()), TrueFirst(!a.HasJoined(), !b.HasJoined()), TrueFirst(!a.isReady(), !b.isReady()))
+	return cmp.Or(TrueFirst(a.Outdated, b.Outdated), TrueFirst(a.Machine == nil, b.Machine == nil),
+		TrueFirst(!a.isProtected() || a.isAllowed(), !b.isProtected() || b.isAllowed()), cmp.Compare(a.dataRank(), b.dataRank()),
+		TrueFirst(a.isAllowed(), b.isAllowed()), TrueFirst(!a.HasJoined(), !b.HasJoined()), TrueFirst(!a.isReady(), !b.isReady()))
+}
+
+// dataRank ignores the expendable data of an outdated machine, because each of them is removed eventually.
+func (m *Instance) dataRank() LocalData {
+	if rank := m.Machine.dataRank(); rank != ExpendableData || !m.Outdated {
+		return rank
+	}
+	return NoData
 }
 
 // compareAge sorts the oldest of the outdated machines first, and the newest of the others.

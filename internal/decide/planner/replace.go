@@ -22,6 +22,17 @@ func (p *planning) replaceOutdated() {
 	}
 }
 
+// assignPredecessors compares each new machine of a group with an outdated one, so that a template that breaks an agent replaces nothing.
+func (p *planning) assignPredecessors(g *Group) {
+	all := p.wanted(g)
+	old := slices.IndexFunc(all, func(m *Instance) bool { return m.Outdated && m.isReady() })
+	for _, m := range all {
+		if old >= 0 && !m.wasReady() {
+			m.Predecessor = all[old].Name
+		}
+	}
+}
+
 // replacementWait returns the reason why no replacement may start in a group, or an empty string.
 func (p *planning) replacementWait(g *Group) string {
 	if i := slices.IndexFunc(p.out.Instances, p.delaysReplacement); i >= 0 {
@@ -57,7 +68,7 @@ func (p *planning) hasPendingRemoval() bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(p.Machines, func(m Machine) bool { return m.Deleting || p.isRequested[m.Name] })
+	return slices.ContainsFunc(p.Machines, func(m Machine) bool { return (m.Deleting || p.isRequested[m.Name]) && !m.keepsVolumes() })
 }
 
 // deletionTime is how long the deletion of a VM delays the next replacement.
@@ -66,7 +77,7 @@ const deletionTime = 5 * time.Minute
 // delaysReplacement reports whether a machine or its VM is being removed. A VM that is stuck in its deletion only counts toward the limit
 // of its class. The successor of a VM that did not start is placed while that VM is still known, so that it avoids the same domain.
 func (p *planning) delaysReplacement(m *Instance) bool {
-	if m.Machine == nil && m.FailureDomain != "" && !m.wasReady() && p.hasFailedWithDomain(m) {
+	if m.Machine.keepsVolumes() || (m.Machine == nil && m.FailureDomain != "" && !m.wasReady() && p.hasFailedWithDomain(m)) {
 		return false
 	}
 	return m.Unwanted && (m.Machine != nil || m.VM.Deleted.IsZero() || p.Now.Sub(m.VM.Deleted) < deletionTime)

@@ -1,13 +1,14 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
 
 // applyReplicas reduces the machine list of each pool with replicas to the machines that should run. Running machines stay, new machines
-// are added in list order, and surplus machines are removed, most recently added first. Unused machines remain in maintenance mode and
-// receive no calls.
+// are added in list order, and surplus machines are removed: those without local data first, and then the most recently added.
+// Unused machines remain in maintenance mode and receive no calls.
 func (p *planning) applyReplicas() {
 	for _, pool := range p.Pools {
 		p.listOffers(pool)
@@ -41,7 +42,9 @@ func (p *planning) selectMachines(pool Pool) (taken, surplus []string) {
 			free = append(free, l.Name)
 		}
 	}
-	slices.SortStableFunc(running, func(a, b *Machine) int { return a.Created.Compare(b.Created) })
+	slices.SortStableFunc(running, func(a, b *Machine) int {
+		return cmp.Or(cmp.Compare(b.dataRank(), a.dataRank()), a.Created.Compare(b.Created))
+	})
 	n := max(pool.Replicas, 0)
 	if pool.IsUnavailable {
 		n = max(n, len(running)) // Never scale down while the inventory is unavailable.

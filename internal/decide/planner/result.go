@@ -35,6 +35,8 @@ type Desired struct {
 	Observed *Machine
 	// Allow is true if the machine should have the allow-delete annotation.
 	Allow bool
+	// Check is the reason why the provider must keep reading the local volumes of the machine.
+	Check VolumeCheck
 }
 
 // A Problem is a reason why a group does not get its VMs.

@@ -5,6 +5,7 @@ package reboot
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
@@ -34,6 +35,8 @@ type Reboot struct {
 	Recent bool
 	// NodeBefore is the state of the Node before the disruption. The Node must return to at least that state; the default is Ready.
 	NodeBefore facts.Readiness
+	// WorkedBefore holds the working parts of the machine before the disruption, which must work again.
+	WorkedBefore facts.Names
 	// Advice is appended to wait messages and gives the next step if the machine stays unhealthy. It may be empty.
 	Advice string
 }
@@ -54,10 +57,10 @@ func (r Reboot) Start() step.Decision {
 // Finish waits until the machine is healthy and then uncordons its Node. It returns nil when the reboot is complete. It does not wait
 // before bootstrap, because no machine can be healthy yet and holding the lock would block Bootstrap.
 func (r Reboot) Finish() step.Decision {
-	if d := r.WaitUntilHealthy(); d != nil || etcd.AwaitsBootstrap(r.Cluster) {
-		return d
+	if etcd.AwaitsBootstrap(r.Cluster) {
+		return nil
 	}
-	return r.Uncordon()
+	return step.First(r.waitForMachine, r.uncordonForDaemonSets, r.waitForDaemonSets, r.Uncordon)
 }
 
 // WaitUntilHealthy is Finish without the uncordon.
@@ -65,6 +68,10 @@ func (r Reboot) WaitUntilHealthy() step.Decision {
 	if etcd.AwaitsBootstrap(r.Cluster) {
 		return nil
 	}
+	return step.First(r.waitForMachine, r.waitForDaemonSets)
+}
+
+func (r Reboot) waitForMachine() step.Decision {
 	return step.First(r.waitForRunning, r.waitForVoter, r.waitForAPIServer, r.waitForNodeReady)
 }
 
@@ -99,13 +106,16 @@ func (r Reboot) uncordonForProvider() step.Decision {
 	return nil
 }
 
-// drain evicts the pods of the Node. If the drain settings allow it, a restart proceeds after the timeout, unless a rollout check fails or
-// the machine has a hold. A shutdown or a reset always waits, because its pods would not start again.
+// drain evicts the pods of the Node. If the drain settings allow it, a restart proceeds after the timeout, unless the machine has a hold.
+// The rollout checks apply only before the drain, which can itself break them. A shutdown or a reset always waits, because its pods would
+// not start again, and also waits until their volumes can move to other Nodes.
 func (r Reboot) drain() step.Decision {
 	node, _ := r.Machine.Node.Get()
 	isOverdue := !node.ProceedAt.IsZero() && r.Cluster.TakenAt.After(node.ProceedAt)
-	isRestart := r.By != step.Shutdown && r.By != step.Reset
-	if isOverdue && isRestart && r.Cluster.Rollout.UnmetCheck == "" && len(r.Machine.Holds) == 0 {
+	switch {
+	case (r.By == step.Shutdown || r.By == step.Reset) && len(node.Evictable) == 0:
+		return r.WaitForVolumes()
+	case r.By != step.Shutdown && r.By != step.Reset && isOverdue && len(r.Machine.Holds) == 0:
 		return nil
 	}
 	return r.Drain()
@@ -148,11 +158,15 @@ func (r Reboot) waitForVoter() step.Decision {
 // waitForAPIServer waits until a control plane runs the desired static pods and its API server is available. The next control plane may
 // be disrupted after that.
 func (r Reboot) waitForAPIServer() step.Decision {
-	if r.Machine.ServingProblem == "" {
+	problem := r.Machine.StaticPodProblem
+	if r.Machine.APIPort == facts.PortRefused && r.WorkedBefore.Has(facts.APIPortPart) {
+		problem = cmp.Or(problem, "its API server no longer accepts connections")
+	}
+	if problem == "" {
 		return nil
 	}
 	return r.Wait(WaitingForMachine, "%s is not serving the Kubernetes API yet: %s. Waiting until it is available. If it stays "+
-		"unavailable, check the logs of its static pods%s", r.Machine.Name, r.Machine.ServingProblem, r.Advice)
+		"unavailable, check the logs of its static pods%s", r.Machine.Name, problem, r.Advice)
 }
 
 // waitForNodeReady waits for the machine's Node. A shared Node counts as ready, because the machine appears healthy and the other machine
@@ -171,6 +185,35 @@ func (r Reboot) waitForNodeReady() step.Decision {
 			"healthy for a short time", r.Machine.Name)
 	}
 	return nil
+}
+
+// agentTime is how long a Node stays cordoned while it waits for a DaemonSet.
+const agentTime = 10 * time.Minute
+
+// uncordonForDaemonSets ends the cordon of a Node whose DaemonSets do not recover, because they may need other pods on that Node. For
+// example, Longhorn attaches no volume to a cordoned Node. The disruption still lasts until they recover.
+func (r Reboot) uncordonForDaemonSets() step.Decision {
+	node, _ := r.Machine.Node.Get()
+	d, isWaiting := node.UnrecoveredDaemonSet(r.WorkedBefore)
+	if !isWaiting || !node.OwnCordon || min(r.Cluster.TakenAt.Sub(node.BootedAt), r.Cluster.TakenAt.Sub(node.CordonedAt)) < agentTime {
+		return nil
+	}
+	return r.Act(step.Uncordon, "Uncordoning Node %s, because DaemonSet %s may need other pods there", node.Name, d.Name)
+}
+
+// waitForDaemonSets waits for the agents that pods need. A Node is Ready even if its CNI or storage agent does not start.
+func (r Reboot) waitForDaemonSets() step.Decision {
+	if r.WorkedBefore != "" && r.Cluster.Source != facts.Survey {
+		return step.Wait{Reason: WaitingForMachine, Lock: step.Keep, Message: "Checking the health of " + r.Machine.Name}
+	}
+	node, _ := r.Machine.Node.Get()
+	d, isWaiting := node.UnrecoveredDaemonSet(r.WorkedBefore)
+	if !isWaiting {
+		return nil
+	}
+	return r.Wait(WaitingForMachine, "DaemonSet %s was ready on Node %s before, and now %s. Resumes automatically when it is ready "+
+		"again. To continue without it, add it to spec.forProvider.rollout.ignoreDaemonSets of the TalosCluster%s",
+		d.Name, node.Name, d.Problem, r.Advice)
 }
 
 // Uncordon returns an Uncordon step if the provider cordoned the Node.

@@ -21,6 +21,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/decide/volume"
 )
 
 // Next returns the next decision for machine t if it is in maintenance mode. An Install step with Free set needs no lock.
@@ -60,6 +61,15 @@ func Lost(f facts.Cluster, t facts.MachineID) bool {
 	}
 	lost, _ := newCandidate(f, m).wasMember()
 	return lost
+}
+
+// CheckVolumes refuses a reinstall that may overwrite local volumes without consent. If the etcd data is lost, no API can list the
+// volumes, and the reinstall of a control plane is the way to a restore.
+func CheckVolumes(f facts.Cluster, m facts.Machine) *guard.Refusal {
+	if m.HasTalos || (candidate{f: f, m: m}).isEtcdDataLost() {
+		return nil
+	}
+	return volume.CheckOverwrite(f, m)
 }
 
 func refuse(r *guard.Refusal) step.Decision { return step.Refuse{Refusal: r, Lock: step.ReleaseLock} }

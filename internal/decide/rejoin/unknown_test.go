@@ -15,6 +15,7 @@ func TestUnknown(t *testing.T) {
 	fixture.UnknownProperty[struct{}]{
 		Decisions: map[string]func(input) fixture.Result{
 			"Next":          func(in input) fixture.Result { return fixture.Decided(Next(in.Cluster, in.Target)) },
+			"CheckVolumes":  func(in input) fixture.Result { return fixture.AllowedIf(CheckVolumes(in.Cluster, in.Machine()) == nil) },
 			"AwaitsRestore": func(in input) fixture.Result { return fixture.AllowedIf(AwaitsRestore(in.Cluster, in.Machine())) },
 		},
 		Exceptions: unknownExceptions,

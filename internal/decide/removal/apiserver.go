@@ -5,6 +5,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
@@ -25,17 +26,16 @@ func (r removal) remainingAPIServers() []facts.Machine {
 	return slices.DeleteFunc(r.Cluster.APIServers(), func(m facts.Machine) bool { return m.ID == r.Machine.ID || m.Deleting })
 }
 
-// waitForSecondServer keeps the only machine that may serve. A replacement is a voter and Ready before its API server has started.
+// waitForSecondServer keeps the only machine that may serve.
 func (r removal) waitForSecondServer() step.Decision {
-	mayServe := r.Machine.ServingProblem == "" || r.Machine.ServingUnknown
-	others := r.remainingAPIServers()
-	if !mayServe || len(others) == 0 || slices.ContainsFunc(others, func(m facts.Machine) bool { return m.ServingProblem == "" }) {
+	other, isMissing := guard.MissingAPIServer(r.Cluster, r.Machine)
+	if !isMissing {
 		return nil
 	}
 	return r.Wait(reasons.WaitingForAPIServer, "%s stays until another control plane serves the Kubernetes API. %s does not: %s. "+
 		"Resumes automatically when it does. If it stays unavailable, check the logs of its static pods. An even number of control planes "+
 		"blocks rollouts, so repair it with talosctl, or approve another control plane",
-		r.Machine.Name, others[0].Name, others[0].ServingProblem)
+		r.Machine.Name, other.Name, other.ServingProblem)
 }
 
 // waitForSecondAnnouncer keeps the only machine that announces the endpoint. Without the endpoint, the provider could neither finish the

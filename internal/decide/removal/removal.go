@@ -170,6 +170,7 @@ func (r removal) start() step.Decision {
 		r.waitIfPaused,
 		r.checkGuards,
 		r.checkVolumes,
+		r.checkWorkloads,
 		r.waitForChecks,
 		r.waitForAPIServer,
 		r.record,
@@ -334,7 +335,7 @@ func (r removal) finish() step.Decision {
 			uint64(r.Etcd.Member.ID), r.Machine.Name, strings.Join(r.Etcd.Listers, ", "))
 	case r.isInMaintenance(), r.isUntouched(), !r.Reachable && r.canFinishUnwiped():
 		return r.finalize()
-	case r.Machine.IsKeptOut():
+	case r.hasGivenUp():
 		return r.Wait(reasons.KeptOut, "%s", r.keptOutMessage(""))
 	case !r.Reachable:
 		return r.finishUnreachable()
@@ -343,12 +344,12 @@ func (r removal) finish() step.Decision {
 	case r.Busy():
 		return r.waitForStage(reasons.MachineBusy)
 	}
-	return step.First(r.checkVolumes, r.reset)
+	return step.First(r.checkVolumes, r.keepLocalVolumes, r.reset)
 }
 
 // keptOutMessage explains why the machine is kept out of etcd and gives the next step, after a prefix. It is empty for other machines.
 func (r removal) keptOutMessage(prefix string) string {
-	if !r.Machine.IsKeptOut() {
+	if !r.hasGivenUp() {
 		return ""
 	}
 	return fmt.Sprintf("%s%s still has its configuration after %d resets. Either its disk is failing, or its platform supplies the "+
@@ -394,6 +395,9 @@ func (r removal) finalize() step.Decision {
 		return r.WaitForNode()
 	case node.Exists:
 		return r.deleteNode(node)
+	}
+	if d := r.releaseLocalVolumes(); d != nil {
+		return d
 	}
 	why := "%s has been removed; a user accepted that its disk is not wiped"
 	switch {

@@ -10,7 +10,7 @@ import (
 // checkVolumes refuses a reset that would destroy unlisted data or that Talos would reject. A machine that is unreachable is checked when
 // it returns, and one that is shutting down has already closed its volumes.
 func (r removal) checkVolumes() step.Decision {
-	if r.Live.Mode != facts.Configured || r.Busy() || r.Machine.IsKeptOut() {
+	if r.Live.Mode != facts.Configured || r.Busy() || r.hasGivenUp() {
 		return nil
 	}
 	if refusal := volume.CheckReset(r.Machine); refusal != nil {
@@ -60,6 +60,9 @@ func (r removal) isResetLimitReached() bool {
 	return r.Machine.Role == facts.ControlPlane && r.hasRebootedSinceReset() && r.Machine.Record.Resets >= maxResets
 }
 
+// hasGivenUp reports whether the provider has stopped resetting the machine.
+func (r removal) hasGivenUp() bool { return r.Machine.IsKeptOut() && wasReset(r.Machine) }
+
 // hasRebootedSinceReset reports whether the boot ID has changed since the last recorded reset. For a configured machine, this means that
 // the reset failed.
 func (r removal) hasRebootedSinceReset() bool {
@@ -71,6 +74,7 @@ func (r removal) hasRebootedSinceReset() bool {
 // during the current boot is not counted again: it never started, or the machine rejoined etcd before it was sent.
 func (r removal) resetRecord() facts.Record {
 	record := r.newRecord(true)
+	record.KeptOut = false // The wait for its local volumes has ended.
 	if r.Machine.Record != nil {
 		record.Member = r.Machine.Record.Member
 	}

@@ -15,7 +15,10 @@ type input = fixture.Input[struct{}]
 func TestUnknown(t *testing.T) {
 	fixture.UnknownProperty[struct{}]{
 		Decisions: map[string]func(input) fixture.Result{
-			"Next":         func(in input) fixture.Result { return fixture.Decided(Next(in.Cluster, in.Target)) },
+			"Next": func(in input) fixture.Result { return fixture.Decided(Next(in.Cluster, in.Target)) },
+			"CheckWorkloads": func(in input) fixture.Result {
+				return fixture.AllowedIf(CheckWorkloads(in.Cluster, in.Machine()) == nil)
+			},
 			"Irreversible": func(in input) fixture.Result { return fixture.AllowedIf(!Irreversible(in.Cluster, in.Target)) },
 		},
 		Exceptions: unknownExceptions,
@@ -30,7 +33,6 @@ var unknownExceptions = []fixture.Exception[struct{}]{
 		Facts:     []string{fixture.EtcdStatus},
 		From: []string{
 			"refuse MembersDisagree", "refuse UnknownMembers", "refuse MemberUnmapped", "wait WaitingForAbsence", "wait AwaitingOtherMachines",
-			"refuse UnknownCount",
 		},
 		To:   []string{"act"},
 		When: fixture.HasHealthyVoter[struct{}],

@@ -64,6 +64,8 @@ type Restore struct {
 	// Stopped is true if the user has canceled the restore. It has an effect before the first wipe, after etcd has failed to start from
 	// the snapshot, and after all members have joined. In between, canceling would leave the cluster without etcd.
 	Stopped bool
+	// LocalVolumes describes the local PersistentVolumes of the control planes, or is empty.
+	LocalVolumes string
 	// Behind explains why the Kubernetes API does not serve the whole snapshot yet, or is empty.
 	Behind string
 	// RemovedNodes are the restored Nodes that the provider has deleted before, when it removed their machines.
@@ -97,9 +99,13 @@ func Steps(f facts.Cluster, r Restore) []string {
 	case r.Planned.Name != "":
 		from += fmt.Sprintf(", at least as recent as %s (%s)", r.Planned.Name, data)
 	}
+	local := ""
+	if r.LocalVolumes != "" {
+		local = ", with any of these local PersistentVolumes that it holds: " + r.LocalVolumes
+	}
 	steps := []string{
 		"copy the etcd data of " + strings.Join(wiped, ", ") + " to the snapshot store", from, "acquire the lock",
-		"wipe EPHEMERAL on " + strings.Join(wiped, ", ") + ": etcd data, pod data, and user volumes of the type directory",
+		"wipe EPHEMERAL on " + strings.Join(wiped, ", ") + ": etcd data, pod data, and user volumes of the type directory" + local,
 		"bootstrap a new etcd cluster from the snapshot on one of them: all later writes are lost",
 		"wait for the other control planes to join as voters",
 		"delete the Nodes of the machines that were removed after the snapshot",

@@ -75,9 +75,10 @@ func TestPlanBeforeSelection(t *testing.T) {
 	_, ambiguity := Select(f.TakenAt, []Candidate{{Name: "one"}, {Name: "two"}})
 	for want, r := range map[string]Restore{
 		"at least as recent as nightly (data from":   {Planned: Candidate{Name: "nightly", WrittenAt: ago(day)}},
+		"PersistentVolumes that it holds: on cp-1":   {LocalVolumes: "on cp-1: pv-1 (claim db/data)"},
 		"Candidates: one (data of unknown age), two": {Obstacle: ambiguity},
 	} {
-		if got := Steps(f, r)[1]; !strings.Contains(got, want) {
+		if got := strings.Join(Steps(f, r), "\n"); !strings.Contains(got, want) {
 			t.Errorf("the step %q lacks %q", got, want)
 		}
 	}

@@ -173,13 +173,15 @@ func (r *candidate) awaitOrder() step.Decision {
 		"shows its progress"}
 }
 
-// mayOvertake reports whether another machine may wait indefinitely before it starts its change: for a hold, or for a rollout check that
-// may need the Node of this machine. The last Node that can run the provider needs that Node too, even with a staged change.
+// mayOvertake reports whether another machine may wait indefinitely before it starts its change: for a hold, for its drain, for the API
+// server of this machine, or for a rollout check that may need the Node of this machine. The last Node that can run the provider needs
+// that Node too, even with a staged change.
 func (r *candidate) mayOvertake(o *facts.Machine) bool {
 	if r.Cluster.SelfManaged && r.isUnused() && !o.Config.Reverted && guard.ProviderNode(r.Cluster, o.ID) != nil {
 		return true
 	}
-	return !o.Config.Unverified && (len(o.Holds) > 0 || (r.Cluster.Rollout.UnmetCheck != "" && r.isUnused()))
+	isBlocked := len(o.Holds) > 0 || !o.Config.Postponed.IsZero() || (o.Config.IsOnlyServer && r.Machine.Role == facts.ControlPlane)
+	return !o.Config.Unverified && (isBlocked || (r.Cluster.Rollout.UnmetCheck != "" && r.isUnused()))
 }
 
 // participates reports whether another machine takes part in the rollout. A machine that is being removed, paused or observe-only does

@@ -87,6 +87,8 @@ const (
 	DeleteNode Step = reasons.DeleteNode
 	// DeleteRestoredNode deletes the Node Act.Node, which a snapshot has restored although its machine was removed.
 	DeleteRestoredNode Step = "DeleteRestoredNode"
+	// DeleteClaims deletes the claims of Act.Volumes, whose data was on the removed machine.
+	DeleteClaims Step = reasons.DeleteClaims
 	// Release completes a removal, so that the lock can be released and the finalizer removed.
 	Release Step = reasons.Release
 )
@@ -110,8 +112,13 @@ type Act struct {
 	Member facts.MemberID
 	// Node is the name of the Node that a DeleteRestoredNode step deletes.
 	Node string
-	// NodeBefore is the baseline for the health check after a change. A step that records the change also records the baseline.
-	NodeBefore facts.Readiness
+	// Volumes are those whose claims a DeleteClaims step deletes.
+	Volumes []facts.LocalVolume
+	// NodeBefore and WorkedBefore are the baseline for the health check after a change. A step that records the change records them too.
+	NodeBefore   facts.Readiness
+	WorkedBefore facts.Names
+	// Blockers are the pods that a Postpone step records.
+	Blockers facts.Names
 	// PowerCycle is true if a Reboot or UpgradeTalos step passes through the firmware.
 	PowerCycle bool
 	// Irreversible is true if this step is at or past the point of no return.

@@ -40,7 +40,7 @@ func CheckReset(m facts.Machine) *guard.Refusal {
 			"The volumes of %s cannot be read (%s), so the machine is not reset", m.Name, m.Volumes.Why())
 	}
 	if absent := slices.DeleteFunc(slices.Clone(m.Wipe), func(label string) bool { return canDestroy(m, label) }); len(absent) > 0 {
-		return guard.Refuse(reasons.VolumeNotFound, "Correct or remove the label in "+wipeField(m),
+		return guard.Refuse(reasons.VolumeNotFound, "Correct or remove the label in "+resetField(m, "wipe"),
 			"%s has no volume %s on a disk, although reset.wipe lists it. Talos would reject the reset", m.Name, strings.Join(absent, ", "))
 	}
 	var names, causes []string
@@ -53,16 +53,16 @@ func CheckReset(m facts.Machine) *guard.Refusal {
 		return nil
 	}
 	return guard.Refuse(reasons.VolumeNotListed,
-		fmt.Sprintf("Copy the data that you need. Then add %s to %s", strings.Join(names, ", "), wipeField(m)),
+		fmt.Sprintf("Copy the data that you need. Then add %s to %s", strings.Join(names, ", "), resetField(m, "wipe")),
 		"A reset of %s would destroy the data of volumes that reset.wipe does not list: %s", m.Name, strings.Join(causes, ", "))
 }
 
-// wipeField names the place to edit. A topology does not update a TalosMachine that is being deleted.
-func wipeField(m facts.Machine) string {
+// resetField names the place to edit. A topology does not update a TalosMachine that is being deleted.
+func resetField(m facts.Machine, field string) string {
 	if m.Deleting {
-		return "spec.forProvider.reset.wipe of this TalosMachine"
+		return "spec.forProvider.reset." + field + " of this TalosMachine"
 	}
-	return "reset.wipe of the machine in its topology, or of the TalosMachine if no topology lists it"
+	return "reset." + field + " of the machine or its pool in the topology, or of the TalosMachine if no topology lists it"
 }
 
 // canDestroy reports whether a reset destroys the volume with this label, if reset.wipe lists it.
@@ -90,6 +90,18 @@ func Labels(m facts.Machine) []string {
 		v, exists := find(m, label)
 		return m.Volumes.IsKnown() && !isAlwaysPresent(label) && (!exists || v.Directory || v.Missing)
 	})
+}
+
+// Kept returns the user-defined volumes whose data survives the removal of a machine.
+func Kept(m facts.Machine) []string {
+	var names []string
+	volumes, _ := m.Volumes.Get()
+	for _, v := range volumes {
+		if IsUserDefined(v.Name) && lossOf(m, v) == "" && !slices.Contains(m.Wipe, v.Name) {
+			names = append(names, v.Name)
+		}
+	}
+	return names
 }
 
 // DescribeReset returns the step of a plan that names all data that a reset of the machine destroys.

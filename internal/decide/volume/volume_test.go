@@ -171,3 +171,12 @@ func TestInstallation(t *testing.T) {
 		}
 	}
 }
+
+func TestKept(t *testing.T) {
+	m := facts.Machine{Wipe: []string{"u-wiped"}, Volumes: facts.Of([]facts.Volume{
+		{Name: "EPHEMERAL"}, {Name: "u-data"}, {Name: "u-wiped"}, {Name: "u-directory", Directory: true},
+	})}
+	if got := strings.Join(Kept(m), ","); got != "u-data" {
+		t.Errorf("Kept() = %q, want u-data", got)
+	}
+}

@@ -176,7 +176,20 @@ func activeCondition(m *v1alpha1.TalosMachine) xpv2.Condition {
 			return c
 		}
 	}
+	if awaitsWorkloads(m) {
+		return m.GetCondition(v1alpha1.TypeRemovable)
+	}
 	return xpv2.Condition{}
+}
+
+// awaitsWorkloads reports whether the requested removal of a machine waits for its local volumes.
+func awaitsWorkloads(m *v1alpha1.TalosMachine) bool {
+	kind, isRequested := v1alpha1.TypeRemoval, m.GetDeletionTimestamp() != nil
+	if !isRequested {
+		kind, isRequested = v1alpha1.TypeRemovable, m.GetAnnotations()[topology.AnnotationCheckVolumes] == topology.CheckRequested
+	}
+	waits := []xpv2.ConditionReason{reasons.LocalVolumes, reasons.WaitingForWorkloads, reasons.VolumesUnknown}
+	return isRequested && slices.Contains(waits, m.GetCondition(kind).Reason)
 }
 
 // utcTime converts an API timestamp to UTC. It returns nil if the timestamp is not set.

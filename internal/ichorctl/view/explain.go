@@ -218,6 +218,7 @@ func (c *chain) followCluster(o *v1alpha1.TalosCluster, why reasons.Reason) (str
 	c.add(status)
 	switch d, r := at.Disruption, at.Rollout; {
 	case status.Reason == "":
+		return c.findBlockedRemoval(o.GetName()), ""
 	case o.GetDeletionTimestamp() != nil || !isTrue(o.GetCondition(v1alpha1.TypeEtcdHealthy)) || !isTrue(o.GetCondition(xpv2.TypeReady)):
 		return c.findJoiningOrLeaving(o.GetName())
 	case d != nil && d.Holder != object:
@@ -226,6 +227,17 @@ func (c *chain) followCluster(o *v1alpha1.TalosCluster, why reasons.Reason) (str
 		return v1alpha1.TalosMachineKind + "/" + slices.Concat(r.Failed, r.Changing)[0], ""
 	}
 	return "", ""
+}
+
+// findBlockedRemoval returns a machine of a cluster whose removal waits for its local volumes, or an empty string.
+func (c *chain) findBlockedRemoval(cluster string) string {
+	for i := range c.all.Machines {
+		if m := &c.all.Machines[i]; m.GetNamespace() == c.namespace && m.ClusterName() == cluster && awaitsWorkloads(m) {
+			c.links[len(c.links)-1].Message = "A removal is waiting"
+			return c.ifUnseen(v1alpha1.TalosMachineKind + "/" + m.GetName())
+		}
+	}
+	return ""
 }
 
 func (c *chain) machine(name string) *v1alpha1.TalosMachine {

@@ -19,7 +19,7 @@ var transientReasons = []xpv2.ConditionReason{
 	reasons.NeedsReboot, reasons.LastKnown, reasons.VersionDiffers, reasons.Upgrading, reasons.WaitingForSnapshot, reasons.Rebooting,
 	reasons.AwaitingMachines, reasons.ClusterTransitioning, reasons.WaitingForLock, reasons.WaitingForVolumes, reasons.WaitingForAbsence,
 	reasons.MachineBusy, reasons.WaitingForReset, reasons.AwaitingWorkers, reasons.AwaitingOtherMachines, reasons.OutcomeUnknown,
-	reasons.MoveVirtualIP, reasons.WaitingForAPIServer, reasons.MemberJoining, reasons.WaitingForCapacity,
+	reasons.MoveVirtualIP, reasons.WaitingForAPIServer, reasons.MemberJoining, reasons.WaitingForCapacity, reasons.WaitingForWorkloads,
 	xpv2.ReasonCreating, xpv2.ReasonDeleting, xpv2.ReasonUnavailable,
 }
 

@@ -149,14 +149,15 @@ func (d *Detector) LastChange(mg *v1alpha1.TalosMachine, drain v1alpha1.MachineD
 }
 
 func lastChange(mg *v1alpha1.TalosMachine, r v1alpha1.ChangeRecord) configure.Last {
-	before := facts.Readiness(r.NodeBefore)
+	before, parts := facts.Readiness(r.NodeBefore), facts.Names(r.WorkedBefore)
 	if r.Outcome == v1alpha1.ChangeReverted && v1alpha1.IsRetried(mg.GetAnnotations(), r.Retry) {
-		return configure.Last{NodeBefore: before}
+		return configure.Last{NodeBefore: before, WorkedBefore: parts}
 	}
 	return configure.Last{
 		Change: r.Change, Kept: r.Outcome == v1alpha1.ChangeKept, Reverted: r.Outcome == v1alpha1.ChangeReverted,
 		Postponed: r.Outcome == v1alpha1.ChangePostponed, Talos: r.TalosVersion(), Why: r.Why, Started: r.Begun, With: r.With(),
-		NodeBefore: before, Withdrawn: r.Withdrawn, Repeated: r.Repeated,
+		NodeBefore: before, WorkedBefore: parts, Withdrawn: r.Withdrawn, Repeated: r.Repeated,
+		Postponements: r.Postponements, Blockers: facts.Names(r.Blockers),
 	}
 }
 

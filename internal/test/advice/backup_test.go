@@ -113,10 +113,9 @@ func restoreFromNewest(w *world, _ string) {
 // repairSnapshots repairs the cause that the latest automatic snapshot reports.
 func repairSnapshots(w *world, _ string) {
 	l := &v1alpha1.TalosOperationList{}
-	w.must(w.List(w.t.Context(), l))
 	w.await("an operation reports the cause", func(w *world) bool {
 		w.must(w.List(w.t.Context(), l))
-		return slices.ContainsFunc(l.Items, func(o v1alpha1.TalosOperation) bool { return strings.Contains(o.Status.Message, "ermission") })
+		return slices.ContainsFunc(l.Items, func(o v1alpha1.TalosOperation) bool { return strings.Contains(o.Status.Message, "not authorized") })
 	})
 	w.box("cp-1").Denies = ""
 }

@@ -28,15 +28,14 @@ func TestDrainSettings(t *testing.T) {
 		start    func(w *world)
 		restarts bool
 	}{
-		"Default":              {start: reboot},
-		"Skip":                 {drain: skip(v1alpha1.PodSelector{MatchLabels: map[string]string{"app": "db"}}), start: reboot, restarts: true},
-		"SkipOtherNamespace":   {drain: skip(v1alpha1.PodSelector{Namespace: "other"}), start: reboot},
-		"SkipWithoutFields":    {drain: skip(v1alpha1.PodSelector{}), start: reboot},
-		"ProceedWithReboot":    {drain: proceed, start: reboot, restarts: true},
-		"ProceedWithRollout":   {drain: proceed, start: func(w *world) { w.patch("w-1") }, restarts: true},
-		"ProceedWithRemoval":   {drain: proceed, start: func(w *world) { w.remove("w-1") }},
-		"ProceedWithReset":     {drain: proceed, start: func(w *world) { w.operate("reset", v1alpha1.OperationReset, nil) }},
-		"ProceedWithFailCheck": {drain: proceed, start: afterCordon((*world).requireHealthyStorage)},
+		"Default":            {start: reboot},
+		"Skip":               {drain: skip(v1alpha1.PodSelector{MatchLabels: map[string]string{"app": "db"}}), start: reboot, restarts: true},
+		"SkipOtherNamespace": {drain: skip(v1alpha1.PodSelector{Namespace: "other"}), start: reboot},
+		"SkipWithoutFields":  {drain: skip(v1alpha1.PodSelector{}), start: reboot},
+		"ProceedWithReboot":  {drain: proceed, start: reboot, restarts: true},
+		"ProceedWithRollout": {drain: proceed, start: func(w *world) { w.patch("w-1") }, restarts: true},
+		"ProceedWithRemoval": {drain: proceed, start: func(w *world) { w.remove("w-1") }},
+		"ProceedWithReset":   {drain: proceed, start: func(w *world) { w.operate("reset", v1alpha1.OperationReset, nil) }},
 		"ProceedWithHold": {drain: proceed, start: afterCordon(func(w *world) {
 			w.annotate("w-1", v1alpha1.AnnotationHoldPrefix+"storage", "rebuilding")
 		})},

@@ -110,6 +110,13 @@ type world struct {
 	factory *imagefactory.Server           // nil until allowFactory
 	budget  int                            // how many pods a PodDisruptionBudget protects
 	lingers bool                           // evicted pods do not terminate
+	// controllers simulate workloads. Each runs at the end of a turn. With any of them, evictions follow the PodDisruptionBudgets.
+	controllers []func()
+	// evictions counts the evictions of each pod.
+	evictions map[string]int
+	// db is the simulated database, and repair ends the fault of a scenario. Both may be nil.
+	db     *database
+	repair func()
 
 	passes     map[string]reconcile.Reconciler // by name of the controller
 	hooks      http.Handler
@@ -158,7 +165,7 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	w := &world{t: t, clock: kit.FakeClock(), passes: map[string]reconcile.Reconciler{}}
+	w := &world{t: t, clock: kit.FakeClock(), passes: map[string]reconcile.Reconciler{}, evictions: map[string]int{}}
 	var err error
 	w.bundle, err = newBundle()
 	w.must(err)
@@ -360,6 +367,8 @@ func (w *world) answer(a clienttesting.Action) (bool, runtime.Object, error) {
 			l.Items = append(l.Items, kit.MirrorOf(b.Hostname()))
 		}
 		return true, l, nil
+	case a.Matches("list", "pods"):
+		return true, &corev1.PodList{Items: w.selectPods(a)}, nil
 	}
 	return false, nil, nil
 }
@@ -392,6 +401,9 @@ func (w *world) turn() {
 		w.age(machines.Items[i].GetName())
 	}
 	w.Settle()
+	for _, run := range w.controllers {
+		run()
+	}
 	w.clock.Step(15 * time.Second)
 }
 

@@ -1,6 +1,9 @@
 package advice
 
 import (
+	"strings"
+	"testing"
+
 	fnv1 "github.com/crossplane/function-sdk-go/proto/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
@@ -30,11 +33,14 @@ func (w *world) stocked(found map[string]*fnv1.Resources) {
 			w.inventory.Status.Machines = nil
 			for _, m := range w.inventory.Spec.Machines {
 				state := v1alpha1.InventoryNotApproved
-				if m.Approved {
+				_, lastCluster, isReserved := strings.Cut(m.Name, "-of-") // The name gives the cluster whose volumes the machine has.
+				if isReserved {
+					state = v1alpha1.InventoryReserved
+				} else if m.Approved {
 					state = v1alpha1.InventoryFree
 				}
 				w.inventory.Status.Machines = append(w.inventory.Status.Machines,
-					v1alpha1.InventoryMachineStatus{Name: m.Name, Address: m.Address, State: state})
+					v1alpha1.InventoryMachineStatus{Name: m.Name, Address: m.Address, State: state, LastCluster: namespace + "/" + lastCluster})
 			}
 			r.Items = []*fnv1.Resource{w.resource(w.inventory)}
 		}
@@ -50,6 +56,18 @@ func taking(s *topologyv1.TalosTopologySpec) {
 
 func hasEnough(w *world) bool {
 	return saysOf(topologyv1.TypeMachinesListed)(w) == "" && saysOf(topologyv1.TypeMachinesReady)(w) == ""
+}
+
+func TestReservedMachineReturnsOnlyToItsCluster(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.stock("rack", "a-of-other", true)
+	w.stock("rack", "b-of-"+cluster, true)
+	composing(1, taking, "cp-1")(w)
+	w.await("the pool has its machine", hasEnough)
+	if w.box("a-of-other").Active != nil {
+		t.Error("the machine with the volumes of another cluster was configured")
+	}
 }
 
 // inventoryStories follow what a topology says of the machines that it takes.

@@ -53,7 +53,7 @@ var speakers = []string{
 
 // minActions is the minimum number of actions that must be detected. An action that is reworded with an unlisted verb no longer needs a
 // scenario, so only this count reveals the change. Raise it when you add actions. Lower it only when you remove actions from the product.
-const minActions = 556
+const minActions = 667
 
 // A text holds the constant parts of the messages in one product statement.
 type text struct {

@@ -387,8 +387,9 @@ func (w *world) evict(a clienttesting.Action) (bool, runtime.Object, error) {
 	if w.budget > 0 {
 		return true, nil, kerrors.NewTooManyRequests("Cannot evict pod as it would violate the pod's disruption budget.", 0)
 	}
-	if w.lingers {
-		return true, nil, nil
+	if err := w.checkBudgets(a.GetNamespace(), name); err != nil || w.lingers {
+		return true, nil, err
 	}
+	w.evictions[name]++
 	return true, nil, w.Kube.Tracker().Delete(pods, a.GetNamespace(), name)
 }

@@ -15,10 +15,7 @@ import (
 // powerOff stops a VM, and marks its Node as Kubernetes does.
 func (w *world) powerOff(name string) {
 	w.vm(name).box.Down = "no route to host"
-	n, err := w.Kube.CoreV1().Nodes().Get(w.t.Context(), w.vm(name).box.Hostname(), metav1.GetOptions{})
-	w.must(err)
-	n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionUnknown}}
-	w.must(w.Kube.Tracker().Update(nodes, n, ""))
+	w.nodeReady(w.vm(name).box.Hostname(), corev1.ConditionUnknown)
 }
 
 func repairFirstVM(w *world, _ string) { w.vm(firstVM).report() }

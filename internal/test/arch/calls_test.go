@@ -92,6 +92,7 @@ var steps = []row{
 	{"internal/act.Actor.doMachineStep", []string{"internal/act.Actor.Do"}},
 
 	// What is deleted or evicted from Kubernetes. A connection Secret is Crossplane's to delete.
+	{kube + "core/v1.PersistentVolumeClaimInterface.Delete", []string{"internal/act.Actor.deleteClaims"}},
 	{kube + "core/v1.NodeInterface.Delete", []string{"internal/act.Actor.deleteNode"}},
 	{"k8s.io/kubectl/pkg/drain.Helper.EvictPod", []string{"internal/act.evict"}},
 	{"sigs.k8s.io/controller-runtime/pkg/client.Writer.Delete", []string{
@@ -136,6 +137,7 @@ var proofs = []row{
 		"internal/decide/removal.removal.actIrreversibly",
 		"internal/decide/removal.removal.deleteNode",
 		"internal/decide/removal.removal.finalize",
+		"internal/decide/removal.removal.keepLocalVolumes",
 		"internal/decide/removal.removal.leaveBeforeReset",
 		"internal/decide/removal.removal.moveVirtualIP",
 		"internal/decide/removal.removal.record",

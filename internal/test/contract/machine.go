@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/cosi-project/runtime/pkg/safe"
 	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
@@ -22,8 +23,9 @@ type machine struct {
 	suite *Suite
 	// configured selects the client with credentials instead of the maintenance client.
 	configured bool
-	// bootID identifies the boot that the machine is about to leave.
-	bootID string
+	// bootID identifies the boot that the machine is about to leave, and bootTime is its start.
+	bootID   string
+	bootTime time.Time
 }
 
 func (m *machine) clientIn(pool *talos.Pool, configured bool) *talos.Client {
@@ -59,9 +61,11 @@ func (m *machine) withRawClient(ctx context.Context, f func(*talosclient.Client)
 	return f(c)
 }
 
-// noteBoot stores the boot ID for hasRebooted.
+// noteBoot stores the current boot for hasRebooted.
 func (m *machine) noteBoot(ctx context.Context) (err error) {
-	m.bootID, err = m.waiter().BootID(ctx)
+	if m.bootID, err = m.waiter().BootID(ctx); err == nil {
+		m.bootTime, err = m.waiter().BootTime(ctx)
+	}
 	return err
 }
 
@@ -69,7 +73,8 @@ func (m *machine) noteBoot(ctx context.Context) (err error) {
 
 func (m *machine) hasRebooted(ctx context.Context) error {
 	id, err := m.waiter().BootID(ctx)
-	return require(id != m.bootID, err, m.Address+" has not rebooted")
+	at, timeErr := m.waiter().BootTime(ctx)
+	return require(id != m.bootID && !at.Before(m.bootTime), errors.Join(err, timeErr), m.Address+" has not rebooted")
 }
 
 // isInMaintenance also selects the maintenance client for later calls.

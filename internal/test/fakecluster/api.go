@@ -107,7 +107,7 @@ func (a API) read(op string) (s kit.State, err error) {
 		}
 		s = kit.State{
 			UUID: m.UUID, HardwareAddresses: m.HardwareAddresses, BootID: m.bootID(), Nodename: m.Hostname(), Version: m.Talos,
-			Image:  m.image(),
+			Image: m.image(), BootTime: m.bootTime,
 			Config: kit.Config(m.Active, m.Persistent, m.saved, m.tried), Volumes: m.volumes(), Pods: m.Pods, Kubelet: m.Kubelet,
 			Disks: m.Disks, SystemDisk: m.SystemDisk, Links: m.links(),
 			Service: m.etcdService(), Data: m.Database.Leftover, Alarms: slices.Clone(m.cluster.Alarms), Manifests: m.cluster.Manifests,

@@ -24,6 +24,8 @@ const (
 
 // A Machine holds the state and the injected faults of one machine.
 type Machine struct {
+	bootTime time.Time
+
 	cluster *Cluster
 
 	Name, Address, UUID string
@@ -236,6 +238,9 @@ func (m *Machine) loadConfig() {
 	defer m.followVolumes()
 	m.Active, m.Boots = m.Persistent, m.Boots+1
 	m.before, m.saved, m.tried = nil, false, false
+	if m.cluster != nil && m.cluster.isDetailed() {
+		m.bootTime = m.cluster.clock.Now()
+	}
 }
 
 // PowerCycle cuts the power of the machine and boots it from its disk.

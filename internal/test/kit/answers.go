@@ -2,6 +2,7 @@ package kit
 
 import (
 	"context"
+	"time"
 
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -10,6 +11,8 @@ import (
 type State struct {
 	UUID, BootID, Nodename string
 	HardwareAddresses      []string
+	// BootTime is when the machine has booted.
+	BootTime time.Time
 	// Version of Talos, and the Image that it runs.
 	Version string
 	Image   talos.Image
@@ -73,6 +76,12 @@ func (a Answers) Status(context.Context) (talos.Status, error) {
 func (a Answers) Version(context.Context) (string, error) {
 	s, err := a.Ask("Version")
 	return s.Version, err
+}
+
+// BootTime returns the start of the current boot.
+func (a Answers) BootTime(context.Context) (time.Time, error) {
+	s, err := a.Ask("BootTime")
+	return s.BootTime, err
 }
 
 // BootID is another one after each boot.

@@ -78,13 +78,14 @@ func (w *world) alarms() facts.Known[[]facts.Alarm] {
 func (w *world) object(i uint8, id *identities) facts.Machine {
 	m := &w.machines[i]
 	o := facts.Machine{
-		ID:       facts.MachineID(ids[i]),
-		Name:     names[i],
-		Role:     facts.ControlPlane,
-		Address:  names[i],
-		Approved: m.approved,
-		Volumes:  facts.Of[[]facts.Volume](nil),
-		Deleting: m.deleting,
+		LocalVolumes: facts.Of[[]facts.LocalVolume](nil),
+		ID:           facts.MachineID(ids[i]),
+		Name:         names[i],
+		Role:         facts.ControlPlane,
+		Address:      names[i],
+		Approved:     m.approved,
+		Volumes:      facts.Of[[]facts.Volume](nil),
+		Deleting:     m.deleting,
 		AllowDelete: m.allowed &&
 			(!m.deleting || !m.orphaned),
 		Removed:           m.completed,

@@ -80,7 +80,8 @@ func (d operationModel) facts(w *operationState) facts.Cluster {
 func (d operationModel) machine(w *operationState, i uint8, quorum bool) facts.Machine {
 	m := &w.machines[i]
 	o := facts.Machine{
-		ID: facts.MachineID(ids[i]), Name: d.name(i), Role: rollouts{cps: d.cps}.role(i), Address: d.name(i), Hostname: d.name(i),
+		LocalVolumes: facts.Of[[]facts.LocalVolume](nil),
+		ID:           facts.MachineID(ids[i]), Name: d.name(i), Role: rollouts{cps: d.cps}.role(i), Address: d.name(i), Hostname: d.name(i),
 		Approved: true, UUID: uuids[i], Joined: uuids[i], Live: facts.Unknown[facts.Live]("no answer"),
 		Node: facts.Unknown[facts.Node]("the API does not answer"), Config: facts.Config{Unreachable: !m.answers()},
 		Volumes: facts.Of[[]facts.Volume](nil),

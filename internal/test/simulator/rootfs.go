@@ -35,6 +35,7 @@ func (s *system) root() rootFS {
 	for name, content := range map[string]string{
 		bootIDPath:                       s.bootID,
 		"/proc/cmdline":                  s.booted.cmdline,
+		"/proc/stat":                     fmt.Sprint("cpu  0 0 0 0 0 0 0 0 0 0\nbtime ", s.bootTime.Unix()),
 		"/proc/sys/kernel/hostname":      s.hostname(),
 		"/proc/bus/pci/devices":          linkPCIDevice,
 		"/etc/hostname":                  s.hostname(),

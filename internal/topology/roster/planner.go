@@ -12,6 +12,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/machineclass"
@@ -73,7 +74,8 @@ func entryOf(name, pool string, p v1alpha1.TalosMachineParameters) planner.Entry
 func (r Roster) offers(p topology.Pool, inventory *v1alpha1.TalosInventory) []planner.Offer {
 	isFree := map[[2]string]bool{}
 	for _, s := range inventory.Status.Machines {
-		isFree[[2]string{s.Name, s.Address}] = s.State == v1alpha1.InventoryFree
+		isFree[[2]string{s.Name, s.Address}] = s.State == v1alpha1.InventoryFree ||
+			(s.State == v1alpha1.InventoryReserved && s.LastCluster == inventory.GetNamespace()+"/"+r.Spec.Name)
 	}
 	all := make([]planner.Offer, 0, len(inventory.Spec.Machines))
 	for _, m := range inventory.Spec.Machines {
@@ -135,7 +137,7 @@ func Observe(name string, o *v1alpha1.TalosMachine) planner.Machine {
 		Ready: ConditionOf(o, xpv2.TypeReady), Reachable: ConditionOf(o, v1alpha1.TypeReachable),
 		Removable: ConditionOf(o, v1alpha1.TypeRemovable), Removal: ConditionOf(o, v1alpha1.TypeRemoval),
 	}
-	m.Talos = o.Status.AtProvider.TalosVersion
+	m.Talos, m.LocalData = o.Status.AtProvider.TalosVersion, localDataOf(o)
 	m.PinnedUUID, _, _ = strings.Cut(o.PinnedUUID(), "+")
 	m.Joined = m.Ready.True() || (m.Reachable.Status == string(corev1.ConditionFalse) && o.Status.AtProvider.NodeName != "")
 	m.HasJoined = m.Joined || annotations[v1alpha1.AnnotationJoined] != ""
@@ -146,6 +148,17 @@ func Observe(name string, o *v1alpha1.TalosMachine) planner.Machine {
 		m.NodeNotReadySince = since.Time
 	}
 	return m
+}
+
+func localDataOf(o *v1alpha1.TalosMachine) planner.LocalData {
+	volumes, expendable := o.Status.AtProvider.LocalVolumes, facts.NamesOf(o.Spec.ForProvider.Reset.ExpendableVolumes...)
+	switch {
+	case len(volumes) == 0:
+		return planner.NoData
+	case slices.ContainsFunc(volumes, func(v v1alpha1.LocalVolume) bool { return !expendable.Has(v.Name) }):
+		return planner.ProtectedData
+	}
+	return planner.ExpendableData
 }
 
 // A Conditioned object has status conditions.

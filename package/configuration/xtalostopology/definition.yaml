@@ -237,8 +237,8 @@ spec:
                       afterTimeout:
                         description: |-
                           AfterTimeout is the action when the drain for a reboot, an upgrade or a rollback times out. Wait keeps draining. Proceed restarts the
-                          machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns always
-                          wait. Default: Wait.
+                          machine with the remaining pods, unless an etcd check or a hold blocks it. Removals, resets and shutdowns always wait.
+                          Default: Wait.
                         maxLength: 32
                         type: string
                         x-kubernetes-validations:
@@ -292,7 +292,7 @@ spec:
                       timeout:
                         description: |-
                           Timeout is how long a drain may run before it is reported as stuck. The provider keeps retrying and never forces an eviction. During a
-                          rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
+                          rollout, a worker that times out is uncordoned and retried after the other workers, with a growing delay. Default: 10m.
                         type: string
                         x-kubernetes-validations:
                         - message: must be a positive duration, such as 10m or 1h30m
@@ -608,8 +608,8 @@ spec:
                             afterTimeout:
                               description: |-
                                 AfterTimeout is the action when the drain for a reboot, an upgrade or a rollback times out. Wait keeps draining. Proceed restarts the
-                                machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns always
-                                wait. Default: Wait.
+                                machine with the remaining pods, unless an etcd check or a hold blocks it. Removals, resets and shutdowns always wait.
+                                Default: Wait.
                               maxLength: 32
                               type: string
                             deleteEmptyDirData:
@@ -660,7 +660,7 @@ spec:
                             timeout:
                               description: |-
                                 Timeout is how long a drain may run before it is reported as stuck. The provider keeps retrying and never forces an eviction. During a
-                                rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
+                                rollout, a worker that times out is uncordoned and retried after the other workers, with a growing delay. Default: 10m.
                               type: string
                           type: object
                           x-kubernetes-map-type: atomic
@@ -983,6 +983,17 @@ spec:
                                 still reset, but the removal does not wait for maintenance mode, and an unreachable machine needs no accept-unwiped-disk annotation.
                                 A TalosMachineClass with destroysDisk sets it. Default: false.
                               type: boolean
+                            expendableVolumes:
+                              description: |-
+                                ExpendableVolumes names the local PersistentVolumes whose data may be destroyed with the machine. The entry `*` stands for all of
+                                them. Any other bound volume on the Node blocks a removal, a reset and a reinstall. A removal deletes the claims of expendable
+                                volumes, so that their pods can start elsewhere. Default: none.
+                              items:
+                                maxLength: 253
+                                type: string
+                              maxItems: 512
+                              type: array
+                              x-kubernetes-list-type: set
                             wipe:
                               description: |-
                                 Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
@@ -1128,6 +1139,17 @@ spec:
                           still reset, but the removal does not wait for maintenance mode, and an unreachable machine needs no accept-unwiped-disk annotation.
                           A TalosMachineClass with destroysDisk sets it. Default: false.
                         type: boolean
+                      expendableVolumes:
+                        description: |-
+                          ExpendableVolumes names the local PersistentVolumes whose data may be destroyed with the machine. The entry `*` stands for all of
+                          them. Any other bound volume on the Node blocks a removal, a reset and a reinstall. A removal deletes the claims of expendable
+                          volumes, so that their pods can start elsewhere. Default: none.
+                        items:
+                          maxLength: 253
+                          type: string
+                        maxItems: 512
+                        type: array
+                        x-kubernetes-list-type: set
                       wipe:
                         description: |-
                           Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
@@ -1490,8 +1512,8 @@ spec:
                         afterTimeout:
                           description: |-
                             AfterTimeout is the action when the drain for a reboot, an upgrade or a rollback times out. Wait keeps draining. Proceed restarts the
-                            machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns always
-                            wait. Default: Wait.
+                            machine with the remaining pods, unless an etcd check or a hold blocks it. Removals, resets and shutdowns always wait.
+                            Default: Wait.
                           maxLength: 32
                           type: string
                         deleteEmptyDirData:
@@ -1542,7 +1564,7 @@ spec:
                         timeout:
                           description: |-
                             Timeout is how long a drain may run before it is reported as stuck. The provider keeps retrying and never forces an eviction. During a
-                            rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
+                            rollout, a worker that times out is uncordoned and retried after the other workers, with a growing delay. Default: 10m.
                           type: string
                       type: object
                       x-kubernetes-map-type: atomic
@@ -1797,8 +1819,8 @@ spec:
                               afterTimeout:
                                 description: |-
                                   AfterTimeout is the action when the drain for a reboot, an upgrade or a rollback times out. Wait keeps draining. Proceed restarts the
-                                  machine with the remaining pods, unless an etcd check, a rollout check or a hold blocks it. Removals, resets and shutdowns always
-                                  wait. Default: Wait.
+                                  machine with the remaining pods, unless an etcd check or a hold blocks it. Removals, resets and shutdowns always wait.
+                                  Default: Wait.
                                 maxLength: 32
                                 type: string
                               deleteEmptyDirData:
@@ -1849,7 +1871,7 @@ spec:
                               timeout:
                                 description: |-
                                   Timeout is how long a drain may run before it is reported as stuck. The provider keeps retrying and never forces an eviction. During a
-                                  rollout, a worker that times out is uncordoned and retried after the other workers. Default: 10m.
+                                  rollout, a worker that times out is uncordoned and retried after the other workers, with a growing delay. Default: 10m.
                                 type: string
                             type: object
                             x-kubernetes-map-type: atomic
@@ -2082,6 +2104,17 @@ spec:
                                   still reset, but the removal does not wait for maintenance mode, and an unreachable machine needs no accept-unwiped-disk annotation.
                                   A TalosMachineClass with destroysDisk sets it. Default: false.
                                 type: boolean
+                              expendableVolumes:
+                                description: |-
+                                  ExpendableVolumes names the local PersistentVolumes whose data may be destroyed with the machine. The entry `*` stands for all of
+                                  them. Any other bound volume on the Node blocks a removal, a reset and a reinstall. A removal deletes the claims of expendable
+                                  volumes, so that their pods can start elsewhere. Default: none.
+                                items:
+                                  maxLength: 253
+                                  type: string
+                                maxItems: 512
+                                type: array
+                                x-kubernetes-list-type: set
                               wipe:
                                 description: |-
                                   Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
@@ -2241,6 +2274,17 @@ spec:
                             still reset, but the removal does not wait for maintenance mode, and an unreachable machine needs no accept-unwiped-disk annotation.
                             A TalosMachineClass with destroysDisk sets it. Default: false.
                           type: boolean
+                        expendableVolumes:
+                          description: |-
+                            ExpendableVolumes names the local PersistentVolumes whose data may be destroyed with the machine. The entry `*` stands for all of
+                            them. Any other bound volume on the Node blocks a removal, a reset and a reinstall. A removal deletes the claims of expendable
+                            volumes, so that their pods can start elsewhere. Default: none.
+                          items:
+                            maxLength: 253
+                            type: string
+                          maxItems: 512
+                          type: array
+                          x-kubernetes-list-type: set
                         wipe:
                           description: |-
                             Wipe lists additional volumes to wipe, by their Talos volume label, such as u-data. The machine must have each of them. STATE and
@@ -2423,6 +2467,20 @@ spec:
                     maxItems: 16
                     type: array
                     x-kubernetes-list-type: atomic
+                  ignoreDaemonSets:
+                    description: |-
+                      IgnoreDaemonSets lists the DaemonSets that do not count toward the health of a machine, as `<namespace>/<name>` or `<namespace>/*`.
+                      Every other DaemonSet that has a ready pod on a Node before a change or a reboot must have one again afterward. Default: none.
+                    items:
+                      maxLength: 317
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be a namespace and a name, such as monitoring/node-exporter
+                          or monitoring/*
+                        rule: self.matches('^[-0-9a-z]+/([-0-9a-z.]+|[*])$')
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
                   maxUnavailable:
                     anyOf:
                     - type: integer

@@ -92,11 +92,25 @@ func SetSurveyed(mg *v1alpha1.TalosMachine, f facts.Cluster, now time.Time) {
 		reported = ""
 	}
 	at.NodeName = cmp.Or(reported, n.Name, at.NodeName)
+	setLocalVolumes(at, m)
 	if m.Role == facts.ControlPlane {
 		setEtcdStatus(mg, m, f, now)
 	}
 	if !meta.WasDeleted(mg) {
 		MarkRemovable(mg, f, m)
+	}
+}
+
+// setLocalVolumes records the claimed volumes, if they were read.
+func setLocalVolumes(at *v1alpha1.TalosMachineObservation, m facts.Machine) {
+	volumes, known := m.LocalVolumes.Get()
+	if known {
+		at.LocalVolumes = nil
+	}
+	for _, v := range volumes {
+		if !v.IsClaimDeleted {
+			at.LocalVolumes = append(at.LocalVolumes, v1alpha1.LocalVolume{Name: v.Name, Claim: v.Claim})
+		}
 	}
 }
 

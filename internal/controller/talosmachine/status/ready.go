@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -44,21 +45,40 @@ func MarkReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 	case etcd.HasOldData(f, m):
 		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.EtcdSplit,
 			"The etcd member of the machine has data from before the last restore, as described in the conditions of the TalosCluster")
+	default:
+		markNodeReady(mg, m)
+	}
+	addVolumeErrors(mg)
+}
+
+// markNodeReady reports whether the Node of a healthy machine can take workloads.
+func markNodeReady(mg *v1alpha1.TalosMachine, m facts.Machine) {
+	switch {
 	case len(m.SameNodename) > 0:
 		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, guard.NodeUnknown(m))
 	case isWorkerAwaitingImage(m):
 		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Upgrading, "The Node gets no workloads, because the machine has "+
 			"joined with another Talos image than the desired one. Resumes automatically after the upgrade that ConfigApplied describes")
+	case isUninitializedWorker(m):
+		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, "The Node gets no workloads, because it has the "+
+			"taint "+uninitializedTaint+". Resumes automatically when the cloud controller manager has initialized it")
 	default:
 		SetCondition(mg, xpv2.TypeReady, corev1.ConditionTrue, xpv2.ReasonAvailable, "")
 	}
-	addVolumeErrors(mg)
 }
 
 // isWorkerAwaitingImage is false for a control plane, because its upgrade may wait until a topology has added the other ones.
 func isWorkerAwaitingImage(m facts.Machine) bool {
 	node, _ := m.Node.Get()
 	return m.Role == facts.Worker && node.AwaitsImage
+}
+
+// uninitializedTaint is on a Node with an external cloud provider until its controller has found the server.
+const uninitializedTaint = "node.cloudprovider.kubernetes.io/uninitialized"
+
+func isUninitializedWorker(m facts.Machine) bool {
+	node, _ := m.Node.Get()
+	return m.Role == facts.Worker && slices.ContainsFunc(node.Taints, func(t string) bool { return strings.HasPrefix(t, uninitializedTaint) })
 }
 
 // unmetDetail returns a sentence with the readiness checks of Talos that fail, or an empty string.

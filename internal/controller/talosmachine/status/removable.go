@@ -12,6 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/install"
+	"github.com/maesh/provider-ichor/internal/decide/removal"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/volume"
 )
@@ -31,11 +32,9 @@ func MarkRemovable(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) 
 		SetCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), removalMessage(f, r))
 		return
 	}
-	if live, _ := m.Live.Get(); live.Mode == facts.Configured {
-		if r := volume.CheckReset(m); r != nil {
-			SetCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
-			return
-		}
+	if r := checkData(f, m); r != nil {
+		SetCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
+		return
 	}
 	if paused, ok := step.NewTarget(f, m).WaitIfPaused().(step.Wait); ok {
 		SetCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(paused.Reason), paused.Message)
@@ -47,6 +46,17 @@ func MarkRemovable(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) 
 	}
 	SetCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Removable, "All guards would currently allow the removal of this "+
 		"machine")
+}
+
+// checkData skips the local PersistentVolumes until the removal is allowed or requested, because only then are they read.
+func checkData(f facts.Cluster, m facts.Machine) (r *guard.Refusal) {
+	if live, _ := m.Live.Get(); live.Mode == facts.Configured {
+		r = volume.CheckReset(m)
+	}
+	if r != nil || m.LocalVolumes.WasNotQueried() {
+		return r
+	}
+	return removal.CheckWorkloads(f, m)
 }
 
 // IsClusterStarting reports whether a guard refuses only because the etcd members of a new cluster are starting or joining.

@@ -1,0 +1,54 @@
+package talosinventory
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/volume"
+	"github.com/maesh/provider-ichor/internal/survey"
+)
+
+// trackKeptVolumes records the volumes that will survive the removal of each taken machine, and reserves a returned machine for their
+// cluster. The record follows an entry whose name or address is edited.
+func trackKeptVolumes(now, before []v1alpha1.InventoryMachineStatus, machines []v1alpha1.TalosMachine) {
+	users := map[string]*v1alpha1.TalosMachine{}
+	for i := range machines {
+		users[machines[i].GetNamespace()+"/"+machines[i].GetName()] = &machines[i]
+	}
+	for i := range now {
+		s := &now[i]
+		if j := slices.IndexFunc(before, func(b v1alpha1.InventoryMachineStatus) bool {
+			return len(b.KeptVolumes) > 0 && (b.Name == s.Name || b.Address == s.Address)
+		}); j >= 0 {
+			s.KeptVolumes, s.LastCluster = before[j].KeptVolumes, before[j].LastCluster
+		}
+		if m := users[s.TakenBy]; m != nil {
+			recordUser(s, m)
+		}
+		if s.State == v1alpha1.InventoryFree && len(s.KeptVolumes) > 0 {
+			s.State, s.Message = v1alpha1.InventoryReserved, fmt.Sprintf("The machine has kept the volumes %s of cluster %s. To offer it to "+
+				"other clusters, wipe them, delete this entry, and then add it again", strings.Join(s.KeptVolumes, ", "), s.LastCluster)
+		}
+	}
+}
+
+// recordUser updates the record from the volumes that a TalosMachine reports. A volume that its configuration no longer defines stays on
+// the disk.
+func recordUser(s *v1alpha1.InventoryMachineStatus, m *v1alpha1.TalosMachine) {
+	f := survey.SpecFacts(m)
+	kept := volume.Kept(f)
+	if len(kept) > 0 {
+		s.LastCluster = m.GetNamespace() + "/" + m.ClusterName()
+	}
+	for _, name := range s.KeptVolumes {
+		if !slices.ContainsFunc(m.Status.AtProvider.Volumes, func(v v1alpha1.VolumeObservation) bool { return v.Name == name }) {
+			kept = append(kept, name)
+		}
+	}
+	if slices.Sort(kept); len(kept) == 0 {
+		s.LastCluster = ""
+	}
+	s.KeptVolumes = kept
+}

@@ -1,0 +1,43 @@
+package talosinventory
+
+import (
+	"testing"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+)
+
+// TestKeptVolumes follows one machine from its cluster back to the inventory.
+func TestKeptVolumes(t *testing.T) {
+	data, directory := v1alpha1.VolumeObservation{Name: "u-data"}, v1alpha1.VolumeObservation{Name: "u-dir", Directory: true}
+	for name, tc := range map[string]struct {
+		// reports are the successive volumes in the status of the TalosMachine.
+		reports [][]v1alpha1.VolumeObservation
+		wipe    []string
+		want    v1alpha1.InventoryState
+	}{
+		"Kept":            {reports: [][]v1alpha1.VolumeObservation{{data}}, want: v1alpha1.InventoryReserved},
+		"Wiped":           {reports: [][]v1alpha1.VolumeObservation{{data}, nil}, wipe: []string{"u-data"}, want: v1alpha1.InventoryFree},
+		"OnEphemeral":     {reports: [][]v1alpha1.VolumeObservation{{directory}}, want: v1alpha1.InventoryFree},
+		"NoLongerDefined": {reports: [][]v1alpha1.VolumeObservation{{data}, nil}, want: v1alpha1.InventoryReserved},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := declared("w", "192.0.2.1", "")
+			m.Spec.ForProvider.ClusterRef, m.Spec.ForProvider.Reset.Wipe = &v1alpha1.ClusterReference{Name: "prod"}, tc.wipe
+			var status []v1alpha1.InventoryMachineStatus
+			observe := func(s v1alpha1.InventoryMachineStatus) {
+				s.Address = "192.0.2.1"
+				now := []v1alpha1.InventoryMachineStatus{s}
+				trackKeptVolumes(now, status, []v1alpha1.TalosMachine{*m})
+				status = now
+			}
+			for _, m.Status.AtProvider.Volumes = range tc.reports {
+				observe(v1alpha1.InventoryMachineStatus{Name: "m-1", State: v1alpha1.InventoryTaken, TakenBy: "other/w"})
+			}
+			observe(v1alpha1.InventoryMachineStatus{Name: "m-1", State: v1alpha1.InventoryUnreachable})
+			observe(v1alpha1.InventoryMachineStatus{Name: "renamed", State: v1alpha1.InventoryFree})
+			if got := status[0]; got.State != tc.want || (got.LastCluster == "other/prod") != (tc.want == v1alpha1.InventoryReserved) {
+				t.Errorf("the status is %+v, want %s", got, tc.want)
+			}
+		})
+	}
+}

@@ -1,0 +1,145 @@
+package survey
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-logr/logr"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	"k8s.io/kubectl/pkg/util/podutils"
+
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/eviction"
+)
+
+// A DaemonSetReader reads the state of the DaemonSets on Nodes.
+type DaemonSetReader struct {
+	Kube kubernetes.Interface
+	// Ignored is rollout.ignoreDaemonSets.
+	Ignored []string
+	// Settle is how long the containers of a pod must have run at the time Now. A container without a probe is ready until it crashes.
+	Settle time.Duration
+	Now    time.Time
+}
+
+// matchDaemonSets adds the DaemonSets to the Node of a running target. If they cannot be read, the whole Node is unknown.
+func (o *objects) matchDaemonSets(ctx context.Context, a Access, r nodeReader, target facts.MachineID, settle time.Duration) {
+	i := slices.IndexFunc(o.machines, func(m facts.Machine) bool { return m.ID == target && !isBeingRemoved(m) })
+	if i < 0 {
+		return
+	}
+	m := &o.machines[i]
+	node, _ := m.Node.Get()
+	if live, _ := m.Live.Get(); !node.Exists || live.Mode != facts.Configured {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
+	defer cancel()
+	reader := DaemonSetReader{Kube: r.kube, Ignored: o.cluster.Spec.ForProvider.Rollout.IgnoreDaemonSets, Settle: settle, Now: o.takenAt}
+	var err error
+	node.DaemonSets, node.BootedAt, err = reader.read(ctx, r.byName(node.Name), a.Machine(m.Address).BootTime)
+	if m.Node = facts.Of(node); err != nil {
+		m.Node = facts.Unknown[facts.Node](stableErrorText(err))
+	}
+}
+
+// Compare returns the first DaemonSet that is ready on the Node named old, and that is not ready on the other Node.
+func (r DaemonSetReader) Compare(ctx context.Context, old, other string) (d facts.DaemonSet, isUnready bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
+	defer cancel()
+	var nodes [2]facts.Node
+	for i, name := range []string{old, other} {
+		n, err := r.Kube.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+		if err != nil {
+			return d, false, fmt.Errorf("cannot get Node %q: %w", name, err)
+		}
+		if nodes[i].DaemonSets, _, err = r.read(ctx, n, func(context.Context) (time.Time, error) { return time.Time{}, nil }); err != nil {
+			return d, false, err
+		}
+	}
+	d, isUnready = nodes[1].UnrecoveredDaemonSet(facts.Machine{Node: facts.Of(nodes[0])}.WorkingParts())
+	return d, isUnready, nil
+}
+
+// read returns the DaemonSets that should run on a Node, sorted by name. It reads the boot time only if there are any.
+func (r DaemonSetReader) read(
+	ctx context.Context, n *corev1.Node, bootTime func(context.Context) (time.Time, error),
+) (states []facts.DaemonSet, booted time.Time, err error) {
+	all, err := listPages(ctx, r.Kube.AppsV1().DaemonSets("").List, metav1.ListOptions{}, func(d *appsv1.DaemonSet) (*appsv1.DaemonSet, bool) {
+		selects, _ := nodeaffinity.GetRequiredNodeAffinity(&corev1.Pod{Spec: d.Spec.Template.Spec}).Match(n)
+		isIgnored := slices.Contains(r.Ignored, d.Namespace+"/"+d.Name) || slices.Contains(r.Ignored, d.Namespace+"/*")
+		return d, selects && !isIgnored && d.DeletionTimestamp == nil
+	})
+	if err != nil {
+		return nil, booted, fmt.Errorf("cannot list the DaemonSets: %w", err)
+	}
+	if len(all) == 0 {
+		return nil, booted, nil
+	}
+	pods, err := eviction.PodsOn(ctx, r.Kube, n.Name)
+	if err == nil {
+		booted, err = bootTime(ctx)
+	}
+	if err != nil {
+		return nil, booted, err
+	}
+	for _, d := range all {
+		if problem, shouldRun := r.problemOf(d, n, pods, booted); shouldRun {
+			states = append(states, facts.DaemonSet{Name: d.Namespace + "/" + d.Name, Problem: problem})
+		}
+	}
+	slices.SortFunc(states, func(a, b facts.DaemonSet) int { return cmp.Compare(a.Name, b.Name) })
+	return states, booted, nil
+}
+
+// problemOf returns why a DaemonSet has no ready pod on a Node. A new taint may mean that it should have none.
+func (r DaemonSetReader) problemOf(
+	d *appsv1.DaemonSet,
+	n *corev1.Node,
+	pods []corev1.Pod,
+	booted time.Time,
+) (problem string, shouldRun bool) {
+	problem, shouldRun = "has no pod", !slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return keepsAway(t, d) })
+	for i := range pods {
+		if p := &pods[i]; metav1.IsControlledBy(p, d) && p.DeletionTimestamp == nil && problem != "" {
+			problem, shouldRun = r.podProblem(p, booted), true
+		}
+	}
+	return problem, shouldRun
+}
+
+// keepsAway ignores the taints with which Kubernetes reports the conditions of a Node.
+func keepsAway(t corev1.Taint, d *appsv1.DaemonSet) bool {
+	return t.Effect != corev1.TaintEffectPreferNoSchedule && !strings.HasPrefix(t.Key, "node.kubernetes.io/") &&
+		!slices.ContainsFunc(
+			d.Spec.Template.Spec.Tolerations,
+			func(o corev1.Toleration) bool { return o.ToleratesTaint(logr.Discard(), &t, true) },
+		)
+}
+
+// podProblem returns why a pod does not count as ready. Its status describes the previous boot until the kubelet has updated it.
+func (r DaemonSetReader) podProblem(p *corev1.Pod, booted time.Time) string {
+	var started time.Time
+	for _, c := range p.Status.ContainerStatuses {
+		if running := c.State.Running; running != nil && running.StartedAt.After(started) {
+			started = running.StartedAt.Time
+		}
+	}
+	switch {
+	case !podutils.IsPodReady(p):
+		return "has the unready pod " + p.Name
+	case started.Before(booted):
+		return "has not started pod " + p.Name + " since the boot"
+	case r.Now.Sub(started).Abs() < r.Settle: // The clock of the machine may be ahead.
+		return "has only just started pod " + p.Name
+	}
+	return ""
+}
