@@ -50,7 +50,7 @@ func Parts() []Part {
 		kill("talos-ca", "credentials", "talos-ca"),
 		kill("kubernetes-ca", "kubernetes-ca"),
 		kill("lifecycle", "bringup", "teardown", "reset", "reinstall"),
-		e2e("short"), e2e("recovery"), e2e("whole"), e2e("class"), e2e("domains"), e2e("platform"),
+		e2e("short"), e2e("recovery"), e2e("whole"), e2e("class"), e2e("domains"), e2e("volumes"), e2e("platform"),
 		e2e("upgrade"), e2e("upgrade-class"),
 		lab("demo", "TestDemo"), long(withRelease(lab("self-managed", "TestSelfManaged"))),
 		lab("soak", "TestSoak"),

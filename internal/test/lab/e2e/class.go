@@ -65,7 +65,9 @@ type classRun struct {
 	kind, name             string
 	controlPlanes, workers int
 	repairAfter            time.Duration
-	admin                  kubernetes.Interface
+	// reset is the reset field of the pool, or is empty.
+	reset string
+	admin kubernetes.Interface
 }
 
 // runClass runs the Class part. It prints the measured waits even if a step fails.
@@ -188,6 +190,9 @@ func (c *classRun) applyTopology(ctx context.Context, controlPlanes, workers int
 	repair, extra := "", slices.Clone(c.extraSpec)
 	if c.repairAfter > 0 {
 		repair = fmt.Sprintf(", repair: {after: %s}", c.repairAfter)
+	}
+	if c.reset != "" {
+		repair += ", reset: " + c.reset
 	}
 	if c.kind == topology.KindClaim {
 		extra = append(extra, fmt.Sprintf("writeConnectionSecretToRef: {name: %s}", secretOf(c.name)))

@@ -38,13 +38,17 @@ const (
 	Recovery Part = "recovery"
 	// Domains uses a class with failure domains, addresses and disk images. Crossplane has the RBAC of its Helm chart.
 	Domains Part = "domains"
+	// Volumes edits a class under a StatefulSet with local volumes.
+	Volumes Part = "volumes"
 	// Upgrade and UpgradeClass upgrade from the previous release during a removal, with listed machines and with VMs.
 	Upgrade      Part = "upgrade"
 	UpgradeClass Part = "upgrade-class"
 )
 
 // UsesVMs reports whether the machines of a part come from a class.
-func (p Part) UsesVMs() bool { return p == Class || p == Platform || p == Domains || p == UpgradeClass }
+func (p Part) UsesVMs() bool {
+	return p == Class || p == Platform || p == Domains || p == Volumes || p == UpgradeClass
+}
 
 // Machines returns the number of unconfigured machines that a part needs: the examples plus spares, or the largest claim.
 func Machines(part Part) int {
@@ -109,6 +113,8 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 	switch o.Part {
 	case Class:
 		err = e.runClass(ctx, o.Skip)
+	case Volumes:
+		err = e.runVolumes(ctx)
 	case Domains:
 		err = e.runDomains(ctx)
 	case Platform:
