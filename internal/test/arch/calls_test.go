@@ -132,6 +132,7 @@ var proofs = []row{
 		"internal/decide/reboot.Reboot.Uncordon",
 		"internal/decide/reboot.Reboot.reboot",
 		"internal/decide/reboot.Reboot.uncordonForProvider",
+		"internal/decide/reboot.Reboot.uncordonForDaemonSets",
 		"internal/decide/rejoin.candidate.install",
 		"internal/decide/rejoin.candidate.rejoinControlPlane",
 		"internal/decide/removal.removal.actIrreversibly",
