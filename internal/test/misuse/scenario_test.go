@@ -3,7 +3,6 @@ package misuse
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -12,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
@@ -187,25 +187,27 @@ func (w *world) operates() {
 		}
 		return nil
 	})
-	w.schedules(&v1alpha1.SnapshotSchedule{Schedule: "* * * * *", Keep: 1})
-	w.await("the provider has a snapshot taken", func() error {
-		l := &v1alpha1.TalosOperationList{}
-		w.must(w.List(w.ctx, l, client.InNamespace(ns)))
-		if !slices.ContainsFunc(l.Items, func(o v1alpha1.TalosOperation) bool { return o.Spec.Kind == v1alpha1.OperationSnapshot }) {
-			return errors.New("nobody asks for one")
+	w.setSnapshotStore(&v1alpha1.SnapshotStore{Directory: w.t.TempDir()})
+	w.await("the provider has taken a snapshot", func() error {
+		c := &v1alpha1.TalosCluster{}
+		if w.find(c, ns, cluster); c.GetCondition(v1alpha1.TypeBackedUp).Reason != reasons.PKINotSaved {
+			return fmt.Errorf("BackedUp is %+v", c.GetCondition(v1alpha1.TypeBackedUp))
 		}
 		return nil
 	})
-	w.schedules(nil)
+	w.setSnapshotStore(nil)
 }
 
-func (w *world) schedules(s *v1alpha1.SnapshotSchedule) {
+// setSnapshotStore makes the cluster use the ClusterProviderConfig while it has a store, because only that kind allows a directory.
+func (w *world) setSnapshotStore(s *v1alpha1.SnapshotStore) {
 	w.t.Helper()
-	c := &v1alpha1.TalosCluster{}
-	w.find(c, ns, cluster)
-	before := c.DeepCopy()
-	c.Spec.ForProvider.Snapshots = s
-	w.must(w.Patch(w.ctx, c, client.MergeFrom(before)))
+	c, config := &v1alpha1.TalosCluster{}, &v1alpha1.ClusterProviderConfig{}
+	w.change(config, "", "default", func() { config.Spec.Snapshots = s })
+	w.change(c, ns, cluster, func() {
+		if c.Spec.ProviderConfigReference = (&xpv2.ProviderConfigReference{Kind: v1alpha1.ProviderConfigKind, Name: site}); s != nil {
+			c.Spec.ProviderConfigReference = &xpv2.ProviderConfigReference{Kind: v1alpha1.ClusterProviderConfigKind, Name: "default"}
+		}
+	})
 }
 
 // usesAnotherConfig: somebody names another ProviderConfig, and the note of its use follows.
