@@ -136,8 +136,8 @@ func checkObjects(f facts.Cluster, t facts.MachineID, hasNoVote func(facts.Machi
 }
 
 // CheckRemoval runs all checks that precede a removal: machine identity, API objects, etcd state, cordons of other control planes, and a
-// Node for the provider. It can be called under the lock or to preview a removal.
-// During a cluster teardown, it checks only the identity.
+// Node for the provider. The removal calls it under the lock before each step up to the point of no return, and the Removable
+// condition previews it. During a cluster teardown, it checks only the identity.
 func CheckRemoval(f facts.Cluster, t facts.MachineID) *guard.Refusal {
 	chain := []func(facts.Cluster, facts.MachineID) *guard.Refusal{
 		guard.Identity,

@@ -219,18 +219,13 @@ func (r removal) waitForChecks() step.Decision {
 
 // checkGuards returns a refusal or a wait if the removal must not start or continue.
 func (r removal) checkGuards() step.Decision {
-	if refusal := deleteguard.CheckObjects(r.Cluster, r.Machine.ID); refusal != nil {
-		return refuse(refusal)
-	}
 	needsNoWipe := r.isAbsent() && (r.canSkipWipe() || r.isUntouched())
 	removable := r.Machine.RemoveUnreachable && !r.isUnidentified()
-	if !r.Reachable && !removable && !needsNoWipe {
-		return r.waitUnreachable()
+	if !r.Reachable && !removable && !needsNoWipe && deleteguard.CheckObjects(r.Cluster, r.Machine.ID) == nil {
+		return r.waitUnreachable() // The outage may also be the cause of a refusal by the etcd guards.
 	}
-	for _, check := range []func(facts.Cluster, facts.MachineID) *guard.Refusal{guard.Leave, guard.Cordons, guard.ProviderNode} {
-		if refusal := check(r.Cluster, r.Machine.ID); refusal != nil {
-			return refuse(refusal)
-		}
+	if refusal := deleteguard.CheckRemoval(r.Cluster, r.Machine.ID); refusal != nil {
+		return refuse(refusal)
 	}
 	if !r.Machine.Node.IsKnown() && !r.isInMaintenance() && !r.isUntouched() {
 		return r.WaitForNode() // Wait before recording, because a removal that has started holds the lock.
