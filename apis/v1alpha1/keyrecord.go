@@ -20,6 +20,8 @@ type KeyRecord struct {
 	EnrolledAt metav1.Time `json:"enrolledAt,omitzero"`
 	// Changed names the volumes with a key change that is not verified yet.
 	Changed []string `json:"changed,omitempty"`
+	// Failed is true if no key may open the volume STATE in the next boot.
+	Failed bool `json:"failed,omitempty"`
 }
 
 // KeyRecord returns the record of the encryption keys. An invalid record counts as empty, which costs a reboot and allows nothing.

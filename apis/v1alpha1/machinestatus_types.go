@@ -211,6 +211,15 @@ type MachineConfigObservation struct {
 	// OnlyAPIServer is true if a change waits because no other control plane serves the Kubernetes API. The others are then changed first.
 	// +optional
 	OnlyAPIServer bool `json:"onlyAPIServer,omitempty"`
+	// Rejected is true if the desired configuration is invalid or refused.
+	// +optional
+	Rejected bool `json:"rejected,omitempty"`
+	// UnmetCheck describes the rollout check or preflight check that the change waits for.
+	// +optional
+	UnmetCheck string `json:"unmetCheck,omitempty"`
+	// Stopped describes why the change waits for a confirmation.
+	// +optional
+	Stopped string `json:"stopped,omitempty"`
 	// Changed is when the machine last became healthy after a configuration change or an upgrade.
 	// +optional
 	Changed *metav1.Time `json:"changed,omitempty"`

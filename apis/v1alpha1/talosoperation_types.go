@@ -298,6 +298,9 @@ type TalosOperationStatus struct {
 	// +listType=map
 	// +listMapKey=machine
 	Turns []OperationTurn `json:"turns,omitempty"`
+	// Deferred is true if the operation only waits for an odd number of control planes. It then blocks no removal that restores that number.
+	// +optional
+	Deferred bool `json:"deferred,omitempty"`
 	// Progress is the number of finished machines, as done/total.
 	// +optional
 	Progress string `json:"progress,omitempty"`

@@ -19,7 +19,7 @@ func (a *Actor) recordActiveKeys(ctx context.Context, j Job, d step.Act, t Targe
 	}
 	r := j.Object.KeyRecord()
 	if r.Keys != j.Change.Keys {
-		r = v1alpha1.KeyRecord{Keys: j.Change.Keys, BootID: t.BootID, Changed: r.Changed}
+		r = v1alpha1.KeyRecord{Keys: j.Change.Keys, BootID: t.BootID, Changed: r.Changed, Failed: r.Failed}
 	}
 	if d.Step == step.RecordEnrollment {
 		r.EnrolledIn, r.EnrolledAt = t.BootID, metav1.NewTime(a.clock.Now())
@@ -48,6 +48,13 @@ func (a *Actor) recordVerifiedKeys(ctx context.Context, mg *v1alpha1.TalosMachin
 		return nil
 	}
 	r.Changed = nil
+	return a.recordKeys(ctx, mg, r)
+}
+
+// RecordKeyFailure records whether a machine may fail to open its volume STATE in the next boot.
+func (a *Actor) RecordKeyFailure(ctx context.Context, mg *v1alpha1.TalosMachine, hasFailed bool) error {
+	r := mg.KeyRecord()
+	r.Failed = hasFailed
 	return a.recordKeys(ctx, mg, r)
 }
 

@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
@@ -59,9 +58,7 @@ func Operations(
 	for _, o := range all {
 		found = append(found, facts.Operation{
 			Name: o.GetName(), Kind: string(o.Spec.Kind), Phase: string(cmp.Or(o.Status.Phase, v1alpha1.OperationPending)),
-			Deferred: o.Status.GetCondition(v1alpha1.TypePaused).Reason == reasons.ClusterTransitioning,
-
-			InProgress: o.inProgress(), Rotating: o.record.Replaces != "",
+			Deferred: o.Status.Deferred, InProgress: o.inProgress(), Rotating: o.record.Replaces != "",
 		})
 	}
 	return found, nil

@@ -9,7 +9,6 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
-	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -76,10 +75,12 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 		Pending: slices.Contains([]v1alpha1.ConfigState{
 			v1alpha1.ConfigDrifted, v1alpha1.ConfigTrying, v1alpha1.ConfigReverted, v1alpha1.ConfigStaged, v1alpha1.ConfigNeedsReboot,
 		}, is.State),
-		Unknown:  is.State == v1alpha1.ConfigUnknown,
-		Reverted: is.State == v1alpha1.ConfigReverted,
-		Upgraded: record.Talos != "",
-		Frozen:   restrictions.Paused || restrictions.NoUpdate,
+		Rejected: is.Rejected, UnmetCheck: is.UnmetCheck, Stopped: is.Stopped,
+		LastKeyFailed: m.KeyRecord().Failed && m.Status.AtProvider.Stage != v1alpha1.StageMaintenance,
+		Unknown:       is.State == v1alpha1.ConfigUnknown,
+		Reverted:      is.State == v1alpha1.ConfigReverted,
+		Upgraded:      record.Talos != "",
+		Frozen:        restrictions.Paused || restrictions.NoUpdate,
 	}
 	if is.Rotation != "" && is.State == v1alpha1.ConfigUnknown {
 		f.Pending = true // The machine may still need the CA that other machines are about to drop.
@@ -98,13 +99,6 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 		f.Postponed = record.At.Time
 	default:
 		f.Unverified = record.Change != ""
-	}
-	applied := m.GetCondition(v1alpha1.TypeConfigApplied)
-	f.Rejected = applied.Reason == reasons.ConfigRejected
-	if f.LastKeyFailed = applied.Reason == reasons.LastKeyFailed; applied.Reason == reasons.CheckUnmet {
-		f.UnmetCheck = applied.Message
-	} else if applied.Reason == reasons.RolloutStopped {
-		f.Stopped = applied.Message
 	}
 	if f.Unverified || f.Reverted || f.Failed != "" {
 		f.Description, f.Origin = record.With(), facts.Origin{Talos: record.TalosVersion(), Revision: record.Revision}

@@ -3,8 +3,6 @@ package webhook
 import (
 	"testing"
 
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -63,17 +61,15 @@ func TestDeferredOperationDoesNotBlockControlPlaneRemoval(t *testing.T) {
 	expectAdmitted(t, api.Create(t.Context(), weekly))
 
 	weekly.Status.Phase = v1alpha1.OperationPaused
-	pausedFor := func(reason xpv2.ConditionReason) {
+	setDeferred := func(isDeferred bool) {
 		t.Helper()
-		weekly.Status.SetConditions(xpv2.Condition{
-			Type: v1alpha1.TypePaused, Status: corev1.ConditionTrue, Reason: reason, LastTransitionTime: metav1.Now(),
-		})
+		weekly.Status.Deferred = isDeferred
 		if err := api.Status().Update(t.Context(), weekly); err != nil {
 			t.Fatal(err)
 		}
 	}
-	pausedFor(reasons.PausedByUser)
+	setDeferred(false)
 	expectRefusal(t, api.Delete(t.Context(), fourth), reasons.OperationUnfinished, "weekly (Reboot) is not finished (phase Paused)")
-	pausedFor(reasons.ClusterTransitioning)
+	setDeferred(true)
 	expectAdmitted(t, api.Delete(t.Context(), fourth))
 }

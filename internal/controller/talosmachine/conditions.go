@@ -111,7 +111,6 @@ func markPhase(mg *v1alpha1.TalosMachine, p phase, detail string) {
 	}
 	if p == phaseDiskLost {
 		const see = "The machine was a cluster member and is now in maintenance mode; the Ready condition has the next step"
-		status.ClearKeyFailure(mg)
 		status.SetCondition(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reasons.DiskLost, see)
 		status.SetCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.DiskLost, see)
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
-	"github.com/maesh/provider-ichor/internal/decide/volume"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
@@ -80,8 +79,8 @@ func (e *external) markConfig(mg *v1alpha1.TalosMachine, unfinished bool) {
 		v.state = e.unfinishedState()
 	}
 	mg.Status.AtProvider.Config.State = v.state
-	if s != configure.Unknown && !slices.ContainsFunc(e.observed.drift.Config.Volumes, volume.Format.MayFailInNextBoot) {
-		status.ClearKeyFailure(mg)
+	if e.observed.hasKeyFailure && mg.GetCondition(v1alpha1.TypeConfigApplied).Reason == reasons.LastKeyFailed {
+		return // The warning stays visible while the volumes cannot be read.
 	}
 	if unfinished && s == configure.InSync && mg.GetCondition(v1alpha1.TypeConfigApplied).Status == corev1.ConditionFalse {
 		return

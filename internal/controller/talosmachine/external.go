@@ -103,6 +103,9 @@ func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (_ man
 		err = e.pullImages(ctx, mg)
 	case actionReconfigure:
 		err = e.reconfigure(ctx, mg)
+	case actionRecordKeys:
+		e.requeueSoon(mg)
+		err = e.actor.RecordKeyFailure(ctx, mg, e.observed.hasKeyFailure)
 	case actionLeaveQueue:
 		err = e.locks.Withdraw(ctx, clusterOf(mg), holderOf(mg, purposeConfig))
 	case actionRemove:

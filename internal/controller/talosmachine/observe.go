@@ -32,6 +32,8 @@ const (
 	actionRejoin
 	actionPullImages
 	actionReconfigure
+	// actionRecordKeys records that the failure of the last key of STATE has started or ended.
+	actionRecordKeys
 	// actionLeaveQueue withdraws a request for the lock that is no longer needed.
 	actionLeaveQueue
 	actionRemove
@@ -64,6 +66,8 @@ type observation struct {
 	cordoned bool
 	// unfinished is true if the change record, the lock, a cordon or the Node's metadata still needs a step.
 	unfinished bool
+	// hasKeyFailure is true if the machine may not boot again.
+	hasKeyFailure bool
 	// maxConcurrent is how many workers may be changed concurrently with this machine, or zero.
 	maxConcurrent int
 }
@@ -273,7 +277,10 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 		}
 		o.maxConcurrent = rollout.MaxConcurrent(all, m, config.ID())
 	}
-	o.action = o.nextChange()
+	recorded := mg.KeyRecord().Failed
+	if o.action, o.hasKeyFailure = o.nextChange(), config.HasKeyFailure(recorded); o.hasKeyFailure != recorded {
+		o.action = actionRecordKeys
+	}
 	return nil
 }
 

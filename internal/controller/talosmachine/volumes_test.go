@@ -178,10 +178,12 @@ func TestFailingLastKeyStopsReboots(t *testing.T) {
 			t.Fatalf("%d boots, want %d", x.Boots, boots)
 		}
 	}
-	for _, fault := range []*bool{&x.Unreachable, &x.Secretive} { // Operations read the reason, so a failed read must not clear it.
+	for _, fault := range []*bool{&x.Unreachable, &x.Secretive} { // Operations read the record, so a failed read must not clear it.
 		*fault = true
 		b.pass("w-1")
-		b.wantMessage("w-1", v1alpha1.TypeConfigApplied, reasons.LastKeyFailed, "may not boot again")
+		if c := b.condition("w-1", v1alpha1.TypeConfigApplied); !b.get("w-1").KeyRecord().Failed || !strings.Contains(c.Message, "may not boot") {
+			t.Errorf("a failed read has cleared the record or the warning: %s", c.Message)
+		}
 		*fault = false
 	}
 }

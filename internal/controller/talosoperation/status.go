@@ -199,7 +199,7 @@ func (p *reconcileState) setPhase(phase v1alpha1.OperationPhase, reason xpv2.Con
 	if phase == v1alpha1.OperationPaused {
 		status, pausedMessage = corev1.ConditionTrue, message
 	}
-	p.op.Status.Phase, p.op.Status.Message = phase, message
+	p.op.Status.Phase, p.op.Status.Message, p.op.Status.Deferred = phase, message, reason == reasons.ClusterTransitioning
 	p.setCondition(v1alpha1.TypePaused, status, reason, pausedMessage)
 	if p.record.Phase != "" {
 		return

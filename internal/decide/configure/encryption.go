@@ -51,6 +51,11 @@ func (h change) checkBootable() step.Decision {
 		h.Machine.Name, v.Name, v.Conflict())}
 }
 
+// HasKeyFailure reports whether Talos might not open STATE in the next boot. The recorded result holds while the volumes are unknown.
+func (c Config) HasKeyFailure(recorded bool) bool {
+	return slices.ContainsFunc(c.Volumes, volume.Format.MayFailInNextBoot) || (recorded && Verdict(c) == Unknown)
+}
+
 // checkNextBoot prevents a reboot after which Talos might not open STATE. A staged correction cannot help, because STATE contains it.
 func (h change) checkNextBoot() step.Decision {
 	i := slices.IndexFunc(h.c.Volumes, volume.Format.MayFailInNextBoot)

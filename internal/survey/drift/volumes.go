@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/maesh/provider-ichor/apis/reasons"
-	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/volume"
@@ -25,8 +23,7 @@ const keyTestValidity = 24 * time.Hour
 func (c *comparison) readVolumes(ctx context.Context) error {
 	config, record := &c.result.Config, c.Machine.KeyRecord()
 	verifiesKeys := len(record.Changed) > 0 && config.Last.IsOpen()
-	hasKeyFailure := c.Machine.GetCondition(v1alpha1.TypeConfigApplied).Reason == reasons.LastKeyFailed // Only this read can clear it.
-	if configure.Verdict(*config) == configure.InSync && !verifiesKeys && !hasKeyFailure {
+	if configure.Verdict(*config) == configure.InSync && !verifiesKeys && !record.Failed { // Only this read can end a failure.
 		return nil
 	}
 	statuses, err := withoutReservation(ctx, c.API.Volumes)

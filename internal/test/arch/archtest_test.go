@@ -17,6 +17,7 @@ import (
 // checks by name. Each looks at the whole tree and returns what is wrong with it.
 var checks = map[string]func(*tree) []problem{
 	"calls":      wrongCalls,
+	"conditions": stateInConditions,
 	"contract":   uncoveredTalosUses,
 	"counts":     wrongCounts,
 	"comments":   wrongPackageComments,

@@ -67,7 +67,6 @@ func MarkStateUnknown(mg *v1alpha1.TalosMachine, reason xpv2.ConditionReason, me
 
 // MarkUnconfigured reports a machine in maintenance mode.
 func MarkUnconfigured(mg *v1alpha1.TalosMachine) {
-	ClearKeyFailure(mg)
 	SetCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.NotApplied, "The machine is in maintenance mode and has no "+
 		"configuration")
 	mg.Status.AtProvider.Config, mg.Status.AtProvider.ChangesDeferred = v1alpha1.MachineConfigObservation{}, false

@@ -15,20 +15,14 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/conditions"
 )
 
-// SetCondition sets a condition at the current generation.
+// SetCondition sets a condition at the current generation. For ConfigApplied, it also sets the fields that other machines depend on.
 func SetCondition(mg *v1alpha1.TalosMachine, t xpv2.ConditionType, s corev1.ConditionStatus, r xpv2.ConditionReason, message string) {
-	if mg.GetCondition(t).Reason == reasons.LastKeyFailed && r != reasons.LastKeyFailed {
-		return // Operations depend on this reason, so a failed read must not replace it. See ClearKeyFailure.
+	condition := conditions.New(t, s, r, message)
+	if c := &mg.Status.AtProvider.Config; t == v1alpha1.TypeConfigApplied {
+		messages := map[xpv2.ConditionReason]string{r: condition.Message}
+		c.Rejected, c.UnmetCheck, c.Stopped = r == reasons.ConfigRejected, messages[reasons.CheckUnmet], messages[reasons.RolloutStopped]
 	}
-	mg.SetConditions(conditions.Stamp(conditions.New(t, s, r, message), mg, metav1.Now().Time))
-}
-
-// ClearKeyFailure lets SetCondition replace the reason LastKeyFailed. Call it only if the machine shows that the failure has ended.
-func ClearKeyFailure(mg *v1alpha1.TalosMachine) {
-	if c := mg.GetCondition(v1alpha1.TypeConfigApplied); c.Reason == reasons.LastKeyFailed {
-		c.Reason, c.Message = reasons.Verifying, "The volume STATE opens with its keys"
-		mg.SetConditions(c)
-	}
+	mg.SetConditions(conditions.Stamp(condition, mg, metav1.Now().Time))
 }
 
 // KeepTransitionTimes restores the transition time of unchanged conditions. Observe reports drift and Update then reports the wait. If
