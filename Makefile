@@ -125,7 +125,7 @@ test-cpu:
 	@GOGC=400 nice -n 19 env $(TEST) $(CPU_BOUND)
 
 .PHONY: compat
-compat: ## Check that programs and stored data of the released commits keep working; needs the Git history
+compat: ## Check the documented interfaces of the latest release, and the stored data of all releases; needs the Git history
 	@CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout $(TEST_TIMEOUT) ./internal/test/releases -compat
 
 .PHONY: bench
@@ -138,8 +138,8 @@ soak: build tools ## Run random requests and faults for MINUTES, starting at SEE
 	@bin/lab soak --seed=$(SEED) --minutes=$(MINUTES) $(SOAK_FLAGS)
 
 .PHONY: prove
-prove: build tools ## Run the outdated slow checks of the model, the fault catalog, the race detector and kills during removals
-	@bin/lab prove $(if $(filter-out 0,$(FORCE)),--force) $(if $(SLOW_TIMEOUT),--part-timeout=$(SLOW_TIMEOUT)) $(PROVE_FLAGS)
+prove: tools ## Run the outdated slow checks of the model, the fault catalog, the race detector and kills during removals
+	@$(SLOW) prove
 
 .PHONY: sweep
 sweep: build tools ## Kill the provider after each write of each workflow and check that it recovers (hours); see SWEEP_FLAGS=--help

@@ -30,7 +30,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # make compat builds earlier commits.
+          fetch-depth: 0 # make compat reads the latest release.
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:

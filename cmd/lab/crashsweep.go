@@ -29,14 +29,9 @@ func addCrashSweep(app *kingpin.Application, bin string) command {
 		Default(crashsweep.DefaultSubnet).String()
 	c.Flag("every", "Kill the provider only after every n-th write.").Default("1").IntVar(&o.Every)
 	c.Flag("offset", "Number of the first write after which the provider is killed.").Default("1").IntVar(&o.Offset)
-	limit := c.Flag("limit", "Any duration above 0 limits each job to three kills: after its first mutating Talos call, its middle write "+
-		"and its last mutating Talos call.").Default("0").Duration()
 	return command{clause: c, timeout: after(48 * time.Hour), run: func(ctx context.Context) (err error) {
 		if o.Subnet, err = netip.ParsePrefix(*subnet); err != nil {
 			return fmt.Errorf("cannot read --subnet: %w", err)
-		}
-		if *limit > 0 {
-			o.Kills = crashsweep.FixedPoints
 		}
 		return runCrashSweep(ctx, bin, o)
 	}}

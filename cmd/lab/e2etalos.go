@@ -23,7 +23,6 @@ import (
 type talosCommand struct {
 	bin           string
 	scenarios     []string
-	stateDir      string
 	contractSteps uint8
 	// artifacts is set only in the second process. It holds talosimage.Artifacts as JSON.
 	artifacts string
@@ -35,7 +34,6 @@ func addTalos(app *kingpin.Application, bin string) command {
 	names := append(e2etalos.Scenarios(), e2etalos.CompleteContract)
 	c.Flag("scenario", "Scenario to run: "+strings.Join(names, ", ")+". May be repeated. Each one installs its own cluster. "+
 		"Default: all but "+e2etalos.CompleteContract+".").Default(e2etalos.Scenarios()...).EnumsVar(&t.scenarios, names...)
-	c.Flag("state-dir", "Deprecated and ignored.").StringVar(&t.stateDir)
 	c.Flag("contract-steps", "Run only this many steps of a contract scenario. Default: all steps.").Uint8Var(&t.contractSteps)
 	c.Flag("artifacts", "Build results, passed to the process in the network namespace.").Hidden().StringVar(&t.artifacts)
 	return command{clause: c, run: t.run, timeout: func() time.Duration { return time.Duration(1+len(t.scenarios)) * time.Hour }}
@@ -44,9 +42,6 @@ func addTalos(app *kingpin.Application, bin string) command {
 func (t *talosCommand) run(ctx context.Context) error {
 	if t.artifacts != "" {
 		return t.runScenario(ctx)
-	}
-	if t.stateDir != "" {
-		fmt.Println("--state-dir is ignored, because each scenario installs its own cluster")
 	}
 	artifacts, err := buildTalos(ctx, t.scenarios)
 	if err != nil {

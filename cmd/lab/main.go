@@ -9,7 +9,6 @@ import (
 	"os/signal"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -19,7 +18,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/e2etalos"
 	"github.com/maesh/provider-ichor/internal/test/lab/limits"
 	"github.com/maesh/provider-ichor/internal/test/lab/tools"
-	"github.com/maesh/provider-ichor/internal/test/slow"
 )
 
 const (
@@ -74,7 +72,7 @@ func run(ctx context.Context, bin string, args ...string) error {
 	timeout := app.Flag("timeout", "Time limit. 0 means no limit. The default depends on the command.").IsSetByUser(&hasTimeout).Duration()
 	var commands []command
 	for _, add := range []func(*kingpin.Application, string) command{
-		addTools, addDemo, addE2E, addBench, addAsk, addSoak, addCrashSweep, addProve, addTalos,
+		addTools, addDemo, addE2E, addBench, addAsk, addSoak, addCrashSweep, addTalos,
 	} {
 		commands = append(commands, add(app, bin))
 	}
@@ -112,18 +110,5 @@ func addTools(app *kingpin.Application, _ string) command {
 			_, err = tools.Ensure(ctx, os.Stderr, tools.All()...)
 		}
 		return err
-	}}
-}
-
-func addProve(app *kingpin.Application, _ string) command {
-	c := app.Command("prove", "Run the slow checks of the group prove that are not current.")
-	depth := c.Flag("depth", "With short, omit the full model check. make test includes the short one.").Default("full").Enum("short", "full")
-	c.Flag("sweep", "Deprecated and ignored. The kill points are fixed.").Duration()
-	force := c.Flag("force", "Also run the parts that are current.").Bool()
-	timeout := c.Flag("part-timeout", "Timeout of each part.").Default(slow.DefaultTimeout.String()).Duration()
-	return command{clause: c, timeout: after(0), run: func(ctx context.Context) error { // Each part has its own timeout.
-		r := slow.Runner{Parts: slow.Parts(), Timeout: *timeout, Force: *force, Out: os.Stdout}
-		r.Omit = func(p slow.Part) bool { return *depth == "short" && strings.HasPrefix(p.Name, "model-") }
-		return r.Run(ctx, "prove")
 	}}
 }

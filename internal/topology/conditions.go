@@ -331,7 +331,7 @@ func Status(in *Input, p Plan) (*structpb.Struct, error) {
 	}
 	status, err := structOf(&struct {
 		Status topology.TalosTopologyStatus `json:"composite"`
-	}{s}, false)
+	}{s})
 	if err != nil {
 		return nil, err
 	}

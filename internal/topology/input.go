@@ -127,19 +127,6 @@ type Machine struct {
 	Spec map[string]any
 }
 
-// hasEarlierProvider reports whether only a provider before v0.1.0 has observed the machines. Later ones record the image with the version.
-func (in *Input) hasEarlierProvider() bool {
-	isObserved := false
-	for _, m := range in.Machines {
-		at := m.Object.Status.AtProvider
-		if at.Image != nil {
-			return false
-		}
-		isObserved = isObserved || at.TalosVersion != ""
-	}
-	return isObserved
-}
-
 // isUsable reports whether clients can use the cluster. Missing or unready machines do not affect the result.
 func (in *Input) isUsable() bool {
 	return in.Cluster.Exists && in.Cluster.Ready.True() && (len(in.Cluster.Connection) > 0 || len(in.Secret) > 0)

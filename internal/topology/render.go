@@ -51,10 +51,8 @@ func Render(in *Input, p Plan) (map[string]*fnv1.Resource, error) {
 		return nil, err
 	}
 
-	// An earlier provider would upgrade its machines as soon as it saw the empty installer lists that its own function dropped.
-	keepsInstaller := !in.hasEarlierProvider()
 	for name, o := range objects {
-		s, err := structOf(o.object, keepsInstaller)
+		s, err := structOf(o.object)
 		if err != nil {
 			return nil, fmt.Errorf("cannot render %q: %w", name, err)
 		}
@@ -259,7 +257,7 @@ func guardReason(in *Input, kind, name string) string {
 
 // structOf converts a Go object to the form that Crossplane applies. It omits empty values, because Crossplane would own those fields
 // too.
-func structOf(o any, keepsInstaller bool) (*structpb.Struct, error) {
+func structOf(o any) (*structpb.Struct, error) {
 	if u, ok := o.(*unstructured.Unstructured); ok {
 		return structpb.NewStruct(u.Object)
 	}
@@ -268,16 +266,16 @@ func structOf(o any, keepsInstaller bool) (*structpb.Struct, error) {
 		return nil, err
 	}
 	delete(m, "status")
-	return structpb.NewStruct(withoutEmpty(m, keepsInstaller))
+	return structpb.NewStruct(withoutEmpty(m))
 }
 
 // explicitEmpty has the objects whose presence has a meaning. Each one gets a field with its default value, so that Crossplane never
 // applies an empty object over one whose fields it owns.
 var explicitEmpty = map[string]map[string]any{"restoreFrom": {"snapshot": ""}, "skip": {"pods": []any{}}}
 
-// withoutEmpty removes nulls, empty lists, and empty objects that are not in explicitEmpty. It can keep the installer, in which an empty
+// withoutEmpty removes nulls, empty lists, and empty objects that are not in explicitEmpty. It keeps the installer, in which an empty
 // list selects an image.
-func withoutEmpty(m map[string]any, keepsInstaller bool) map[string]any {
+func withoutEmpty(m map[string]any) map[string]any {
 	for key, value := range m {
 		switch v := value.(type) {
 		case nil:
@@ -287,7 +285,7 @@ func withoutEmpty(m map[string]any, keepsInstaller bool) map[string]any {
 				delete(m, key)
 			}
 		case map[string]any:
-			if (key == "installer" && keepsInstaller) || len(withoutEmpty(v, keepsInstaller)) > 0 {
+			if key == "installer" || len(withoutEmpty(v)) > 0 {
 				continue
 			}
 			if explicit, ok := explicitEmpty[key]; ok {

@@ -165,8 +165,7 @@ func (lookup ConfigMapLookup) Text(ctx context.Context, namespace string, p v1al
 // it, and then immediately replace it.
 func checkInstallImage(in machineconfig.Input, config []byte, desired installer.Spec) error {
 	patched := installer.Spec{Image: in.PatchedImage(config)}
-	if patched.Image == "" || desired.SchematicID() == "" || patched.SchematicID() == desired.SchematicID() ||
-		installer.WasUnrecognized(desired.Image) { // Earlier releases accepted any patch with such an image.
+	if patched.Image == "" || desired.SchematicID() == "" || patched.SchematicID() == desired.SchematicID() {
 		return nil
 	}
 	i := slices.IndexFunc(in.Patches, func(p machineconfig.Patch) bool { return bytes.Contains(p.Data, []byte(patched.Image)) })

@@ -883,6 +883,10 @@ spec:
                           PullFailed is the Kubernetes version or the Talos installer image that the machine has failed to pull. Pending configuration changes
                           are then applied before the upgrade, because they may contain the registry settings.
                         type: string
+                      rejected:
+                        description: Rejected is true if the desired configuration
+                          is invalid or refused.
+                        type: boolean
                       rotation:
                         description: Rotation is the state of the cluster's CA rotation
                           at the last comparison. It is empty if no rotation was in
@@ -910,9 +914,17 @@ spec:
                         - VersionDiffers
                         - Unknown
                         type: string
+                      stopped:
+                        description: Stopped describes why the change waits for a
+                          confirmation.
+                        type: string
                       took:
                         description: Took is how long that change or upgrade took,
                           measured from when the machine acquired the cluster lock.
+                        type: string
+                      unmetCheck:
+                        description: UnmetCheck describes the rollout check or preflight
+                          check that the change waits for.
                         type: string
                     type: object
                   cordoned:

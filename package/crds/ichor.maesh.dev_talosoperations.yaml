@@ -436,6 +436,11 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              deferred:
+                description: Deferred is true if the operation only waits for an odd
+                  number of control planes. It then blocks no removal that restores
+                  that number.
+                type: boolean
               finishedAt:
                 description: FinishedAt is when the operation reached a final phase.
                 format: date-time

@@ -11,7 +11,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	coordinationv1 "k8s.io/api/coordination/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 )
 
@@ -313,32 +312,6 @@ func TestReadsLeaseFromOlderVersion(t *testing.T) {
 	got.Annotations[annotationSession] = want.Annotations[annotationSession]
 	if d := cmp.Diff(want.Annotations, got.Annotations) + cmp.Diff(want.Spec, got.Spec); d != "" {
 		t.Error(d)
-	}
-}
-
-// TestOlderVersionCanReadLease: one that knows only who has a lock alone reads the identity, whether the work can be taken back,
-// and the version of the Lease. It must find a holder that is none of its own, half done if any of them is.
-func TestOlderVersionCanReadLease(t *testing.T) {
-	ctx, a, clk := context.Background(), newAPI(), fakeClock()
-	l := a.process(clk)
-	join(t, l, alice)
-	if err := join(t, l, bob).MarkIrreversible(ctx); err != nil {
-		t.Fatal(err)
-	}
-	_, _ = l.Acquire(ctx, key, carol)
-	got, want := a.lease(t), sample(t, "together.yaml")
-	if d := cmp.Diff(want.Spec, got.Spec); d != "" {
-		t.Error(d)
-	}
-	for _, lease := range []*coordinationv1.Lease{got, want} {
-		identity := ptr.Deref(lease.Spec.HolderIdentity, "")
-		kind, uid, isWork := strings.Cut(identity, "/")
-		if identity == "" || isWork || lease.Annotations[annotationIrreversible] != "true" {
-			t.Errorf("an older version reads %q, %q; irreversible: %q", kind, uid, lease.Annotations[annotationIrreversible])
-		}
-	}
-	if d := cmp.Diff(decode(want).info(), decode(got).info()); d != "" {
-		t.Errorf("the sample is read as: %s", d)
 	}
 }
 

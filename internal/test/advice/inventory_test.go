@@ -61,10 +61,10 @@ func hasEnough(w *world) bool {
 func TestReservedMachineReturnsOnlyToItsCluster(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
+	composing(1, taking, "cp-1")(w)
 	w.stock("rack", "a-of-other", true)
 	w.stock("rack", "b-of-"+cluster, true)
-	composing(1, taking, "cp-1")(w)
-	w.await("the pool has its machine", hasEnough)
+	w.await("the pool has its machine", ready(cluster+"-more-b-of-"+cluster))
 	if w.box("a-of-other").Active != nil {
 		t.Error("the machine with the volumes of another cluster was configured")
 	}

@@ -2,17 +2,17 @@ package releases
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/prometheus/client_golang/prometheus"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -26,23 +26,24 @@ import (
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
-	"github.com/maesh/provider-ichor/internal/metrics"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/topology"
 )
 
-// writeData runs testdata/writer with the code of the release, and returns the directory with its output.
-func writeData(t *testing.T, r release, old string) string {
-	t.Helper()
-	source, out := filepath.Join(old, "cmd", "writer"), t.TempDir()
-	must(t, os.Mkdir(source, 0o700))
-	for _, name := range r.writers {
-		text := strings.NewReplacer(r.renames...).Replace(string(readFile(t, "testdata", "writer", name)))
-		must(t, os.WriteFile(filepath.Join(source, name), []byte(text), 0o600))
+// TestStoredData reads the data that each format version has written. A version has no file for data that it does not store.
+func TestStoredData(t *testing.T) {
+	for _, dir := range glob(t, "testdata", "stored/*") {
+		for pattern, check := range map[string]func(*testing.T, string){
+			"object-*": checkObject, "record-*": checkRecord, "lease-*": checkLease, "pki.json": checkPKI, "snapshots.json": checkSnapshots,
+			"pins.json": checkHardwarePins, "vms.json": checkVMRecords,
+		} {
+			files, _ := filepath.Glob(filepath.Join(dir, pattern))
+			for _, file := range files {
+				t.Run(filepath.Base(dir)+"/"+filepath.Base(file), func(t *testing.T) { check(t, file) })
+			}
+		}
 	}
-	run(t, old, "go", "run", "./cmd/writer", out)
-	return out
 }
 
 func decode[T any](t *testing.T, path ...string) *T {
@@ -62,64 +63,40 @@ func checkSame(t *testing.T, name string, stored, rewritten []byte) {
 	}
 }
 
-// descriptions is a Registerer that records the description of each metric.
-type descriptions struct {
-	prometheus.Registerer
-
-	all []string
-}
-
-func (d *descriptions) Register(c prometheus.Collector) error {
-	found := make(chan *prometheus.Desc, 64)
-	c.Describe(found)
-	close(found)
-	for desc := range found {
-		d.all = append(d.all, desc.String())
-	}
-	return nil
-}
-
-// checkMetrics compares the names and labels of the metrics.
-func checkMetrics(t *testing.T, data string) {
-	help := regexp.MustCompile(`help: ".*", `)
-	withoutHelp := func(all []string) []string {
-		return strings.Split(help.ReplaceAllString(strings.Join(all, "\n"), ""), "\n")
-	}
-	current := &descriptions{}
-	must(t, metrics.Register(current))
-	checkKept(t, withoutHelp(*decode[[]string](t, data, "metrics.json")), withoutHelp(current.all))
-}
-
-// checkObjects reads and writes one object of each kind in which every field is set.
-func checkObjects(t *testing.T, data string) {
+// checkObject reads and writes an object in which every field is set.
+func checkObject(t *testing.T, file string) {
 	scheme := runtime.NewScheme()
 	must(t, v1alpha1.AddToScheme(scheme))
-	for _, file := range glob(t, data, "object-*.json") {
-		kind := decode[metav1.TypeMeta](t, file)
-		o, err := scheme.New(kind.GroupVersionKind())
-		must(t, err)
-		must(t, json.Unmarshal(readFile(t, file), o))
-		rewritten, err := json.Marshal(o)
-		must(t, err)
-		checkSame(t, kind.Kind, readFile(t, file), rewritten)
-	}
+	kind := decode[metav1.TypeMeta](t, file)
+	o, err := scheme.New(kind.GroupVersionKind())
+	must(t, err)
+	must(t, json.Unmarshal(readFile(t, file), o))
+	rewritten, err := json.Marshal(o)
+	must(t, err)
+	checkSame(t, kind.Kind, readFile(t, file), rewritten)
 }
 
-// checkRecords reads and writes the records that the release keeps in annotations.
-func checkRecords(t *testing.T, data string) {
-	for _, file := range glob(t, data, "record-*.json") {
-		stored := metav1.ObjectMeta{Annotations: *decode[map[string]string](t, file)}
-		for key, text := range stored.Annotations {
-			rewritten, err := rewriteRecord(key, stored)
-			must(t, err)
-			checkSame(t, key, []byte(text), []byte(rewritten.GetAnnotations()[key]))
-		}
+// checkRecord reads and writes a record in an annotation.
+func checkRecord(t *testing.T, file string) {
+	stored := metav1.ObjectMeta{Annotations: *decode[map[string]string](t, file)}
+	for key, text := range stored.Annotations {
+		rewritten, err := rewriteRecord(key, stored)
+		must(t, err)
+		checkSame(t, key, []byte(text), []byte(rewritten.GetAnnotations()[key]))
 	}
 }
 
 func rewriteRecord(key string, stored metav1.ObjectMeta) (metav1.Object, error) {
-	machine, op := &v1alpha1.TalosMachine{}, &v1alpha1.TalosOperation{}
+	machine, cluster, op := &v1alpha1.TalosMachine{}, &v1alpha1.TalosCluster{}, &v1alpha1.TalosOperation{}
 	switch key {
+	case v1alpha1.AnnotationVolumeKeys:
+		return machine, machine.SetKeyRecord((&v1alpha1.TalosMachine{ObjectMeta: stored}).KeyRecord())
+	case v1alpha1.AnnotationLastSnapshot:
+		s, err := (&v1alpha1.TalosCluster{ObjectMeta: stored}).LastSnapshot()
+		if err != nil {
+			return nil, err
+		}
+		return cluster, cluster.SetLastSnapshot(*s)
 	case v1alpha1.AnnotationRemovalRecord:
 		r, err := (&v1alpha1.TalosMachine{ObjectMeta: stored}).RemovalRecord()
 		if err != nil {
@@ -137,18 +114,17 @@ func rewriteRecord(key string, stored metav1.ObjectMeta) (metav1.Object, error) 
 		if err != nil {
 			return nil, err
 		}
-		cluster := &v1alpha1.TalosCluster{}
 		return cluster, cluster.SetFailedChange(*f)
 	}
 	return nil, errors.New("unknown record " + key)
 }
 
 // checkHardwarePins checks that each machine of the release keeps its identity.
-func checkHardwarePins(t *testing.T, data string) {
+func checkHardwarePins(t *testing.T, file string) {
 	for _, p := range *decode[[]struct {
 		Machine               v1alpha1.TalosMachine
 		UUID, HardwareAddress string
-	}](t, data, "pins.json") {
+	}](t, file) {
 		if uuid, address := p.Machine.PinnedUUID(), p.Machine.PinnedHardwareAddress(); uuid != p.UUID || address != p.HardwareAddress {
 			t.Errorf("the pin %s, %s is read as %s, %s", p.UUID, p.HardwareAddress, uuid, address)
 		}
@@ -156,11 +132,11 @@ func checkHardwarePins(t *testing.T, data string) {
 }
 
 // checkVMRecords reads and writes the record of a VM in each phase.
-func checkVMRecords(t *testing.T, data string) {
-	records := *decode[[]topology.Record](t, data, "vms.json")
+func checkVMRecords(t *testing.T, file string) {
+	records := *decode[[]topology.Record](t, file)
 	rewritten, err := json.Marshal(records)
 	must(t, err)
-	checkSame(t, "the VM record", readFile(t, data, "vms.json"), rewritten)
+	checkSame(t, "the VM record", readFile(t, file), rewritten)
 	for i, want := range []planner.Phase{planner.Pending, planner.Attached, planner.Retiring} {
 		if records[i].Phase != want {
 			t.Errorf("the phase %s is stored as %s", want, records[i].Phase)
@@ -168,58 +144,72 @@ func checkVMRecords(t *testing.T, data string) {
 	}
 }
 
-// checkLeases checks that each holder of a lock of the release still holds it.
-func checkLeases(t *testing.T, data string) {
-	for _, file := range glob(t, data, "lease-*.json") {
-		stored := decode[struct {
-			Lease        coordinationv1.Lease
-			Holders      []clusterlock.Holder
-			Irreversible bool
-		}](t, file)
-		kube := fake.NewClientBuilder().WithObjects(&stored.Lease).Build()
-		key := client.ObjectKey{Namespace: "clusters", Name: clusterlock.LeaseName("prod")}
-		if key != client.ObjectKeyFromObject(&stored.Lease) {
-			t.Errorf("the release uses the Lease %s, and the provider uses %s", stored.Lease.GetName(), key.Name)
-		}
-		info, err := clusterlock.New(kube, kube, clock.RealClock{}).Peek(t.Context(), key)
-		must(t, err)
-		for _, h := range stored.Holders {
-			if got := info.Of(h); got == nil || got.Holder != h || got.Irreversible != stored.Irreversible {
-				t.Errorf("%s: the lock of %+v is read as %+v", filepath.Base(file), h, got)
-			}
+// A storedLease is a Lease and the work that holds it.
+type storedLease struct {
+	Lease        coordinationv1.Lease
+	Holders      []clusterlock.Holder
+	Irreversible bool
+}
+
+// checkLease checks that each holder of a lock still holds it.
+func checkLease(t *testing.T, file string) {
+	stored := decode[storedLease](t, file)
+	kube := fake.NewClientBuilder().WithObjects(&stored.Lease).Build()
+	info, err := clusterlock.New(kube, kube, clock.RealClock{}).Peek(t.Context(), leaseKey)
+	must(t, err)
+	for _, h := range stored.Holders {
+		if got := info.Of(h); got == nil || got.Holder != h || got.Irreversible != stored.Irreversible {
+			t.Errorf("the lock of %+v is read as %+v", h, got)
 		}
 	}
 }
 
-// checkPKI reads and writes the PKI Secret of the release. The messages show no keys.
-func checkPKI(t *testing.T, data string) {
-	stored := decode[struct {
-		Secret    corev1.Secret
-		ClusterID string
-	}](t, data, "pki.json")
-	b, err := machineconfig.ParseBundle(stored.Secret.Data[connect.PKISecretKey])
+var (
+	leaseKey = client.ObjectKey{Namespace: "clusters", Name: clusterlock.LeaseName("prod")}
+	// yamlValue matches the values in a secrets bundle. The repository holds no keys, so the stored bundles have an x for each.
+	yamlValue = regexp.MustCompile(`: \S+`)
+	newPKI    = sync.OnceValues(func() (corev1.Secret, error) {
+		b, err := machineconfig.NewBundle("v1.13.9")
+		if err != nil {
+			return corev1.Secret{}, err
+		}
+		data, err := b.Marshal()
+		if err == nil {
+			_, err = machineconfig.ParseBundle(data)
+		}
+		return corev1.Secret{
+			ObjectMeta: metav1.ObjectMeta{Name: connect.PKISecretName("prod")},
+			StringData: map[string]string{connect.PKISecretKey: yamlValue.ReplaceAllString(string(data), ": x")},
+		}, err
+	})
+)
+
+// checkPKI checks that a PKI Secret that opens has the name and the layout of the stored one.
+func checkPKI(t *testing.T, file string) {
+	current, err := newPKI()
 	must(t, err)
-	rewritten, err := b.Marshal()
-	must(t, err)
-	if stored.Secret.GetName() != connect.PKISecretName("prod") || b.ClusterID() != stored.ClusterID {
-		t.Errorf("the Secret %s has the cluster ID %s, want %s", stored.Secret.GetName(), b.ClusterID(), stored.ClusterID)
-	}
-	if !bytes.Equal(rewritten, stored.Secret.Data[connect.PKISecretKey]) {
-		t.Error("the PKI changes when it is read and written")
+	if diff := cmp.Diff(decode[corev1.Secret](t, file), &current); diff != "" {
+		t.Errorf("-stored, +current:\n%s", diff)
 	}
 }
 
-// checkSnapshots lists and reads a plain and an encrypted snapshot of the release.
-func checkSnapshots(t *testing.T, data string) {
-	stored := decode[struct {
-		Identity  string
-		Content   []byte
-		Snapshots []snapshotstore.Snapshot
-	}](t, data, "snapshots.json")
-	keys, err := snapshotstore.ParseKeys(nil, stored.Identity)
+// snapshotIdentity is the age key whose 32 bytes are all 0x42.
+var snapshotIdentity = "AGE-SECRET-KEY-1" + strings.Repeat("GFPYYSJZ", 6) + "GFPQ4EGAEX"
+
+// snapshotContent returns data with the checksum that etcd appends.
+func snapshotContent() []byte {
+	content := bytes.Repeat([]byte("etcd"), 128)
+	sum := sha256.Sum256(content)
+	return append(content, sum[:]...)
+}
+
+// checkSnapshots lists and reads a plain and an encrypted snapshot.
+func checkSnapshots(t *testing.T, file string) {
+	stored := decode[struct{ Snapshots []snapshotstore.Snapshot }](t, file)
+	keys, err := snapshotstore.ParseKeys(nil, snapshotIdentity)
 	must(t, err)
-	keeper := snapshotstore.NewRepository(snapshotstore.Directory(filepath.Join(data, "store")), "prod", keys)
-	listing, err := keeper.List(t.Context())
+	repository := snapshotstore.NewRepository(snapshotstore.Directory(filepath.Join(filepath.Dir(file), "store")), "prod", keys)
+	listing, err := repository.List(t.Context())
 	must(t, err)
 	listed := listing.Snapshots
 	slices.SortFunc(listed, func(a, b snapshotstore.Snapshot) int { return strings.Compare(a.Name, b.Name) })
@@ -228,7 +218,7 @@ func checkSnapshots(t *testing.T, data string) {
 	}
 	for _, s := range listed {
 		var content bytes.Buffer
-		if err := keeper.Read(t.Context(), s, &content); err != nil || !bytes.Equal(content.Bytes(), stored.Content) {
+		if err := repository.Read(t.Context(), s, &content); err != nil || !bytes.Equal(content.Bytes(), snapshotContent()) {
 			t.Errorf("snapshot %s has other content: %v", s.Name, err)
 		}
 	}

@@ -1,3 +1,3 @@
-// Package releases compares the source tree with each released commit. It checks that programs and stored data of a release keep working.
-// The tests build the releases from the Git history, so they run only with make compat.
+// Package releases checks that the stored data of each format version opens, and that the documented interfaces of the latest release
+// still exist. It must never build an earlier commit.
 package releases

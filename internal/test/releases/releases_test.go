@@ -1,126 +1,59 @@
 package releases
 
 import (
-	"bytes"
+	"cmp"
 	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
-var enabled = flag.Bool("compat", false, "build the released commits and compare them with the source tree")
+var enabled = flag.Bool("compat", false, "compare the source tree with the latest release in the Git history")
 
-// A release is a commit that users may run.
-type release struct {
-	commit string
-	// commands are the programs that the release ships.
-	commands []string
-	// writers are the files in testdata/writer that compile against the release.
-	writers []string
-	// renames are pairs of old and new text that adapt the writers to the internal names of the release.
-	renames []string
-	// apiBreaks are the incompatible Go API changes that a later release made and depends on. CHANGELOG.md has the upgrade steps.
-	apiBreaks []string
-}
+// latest is the commit of the latest release.
+const latest = "90582b77"
 
-var releases = []release{
-	{
-		commit:   "d2cdbfd",
-		commands: []string{"provider", "function-ichor-topology"},
-		writers:  []string{"main.go"},
-		apiBreaks: []string{
-			// ClusterProviderConfig.Spec changed from ProviderConfigSpec to ClusterProviderConfigSpec. apidiff takes that for a rename and reports
-			// these six lines. The comparison with the next release covers ProviderConfigSpec.
-			"ProviderConfig.Spec: changed from ProviderConfigSpec to ProviderConfigSpec",
-			"ProviderConfigSpec: changed from ProviderConfigSpec to ProviderConfigSpec",
-			"ProviderConfigSpec.Credentials: removed",
-			"ProviderConfigSpec.Drain: removed",
-			"ProviderConfigSpec.ImageFactory: removed",
-			"ProviderConfigSpec.Timeouts: removed",
-
-			"ControlPlaneCounts.HealthyVoters: changed from int to k8s.io/apimachinery/pkg/util/intstr.IntOrString",
-			"ControlPlaneCounts.Voters: changed from int to k8s.io/apimachinery/pkg/util/intstr.IntOrString",
-		},
-	},
-	{
-		commit:   "5c5281e",
-		commands: []string{"provider", "function-ichor-topology", "ichorctl"},
-		writers:  []string{"main.go", "operations.go"},
-	},
-	{
-		commit:   "e0aac477",
-		commands: []string{"provider", "function-ichor-topology", "ichorctl"},
-		writers:  []string{"main.go", "operations.go", "classes.go"},
-		renames: []string{
-			"internal/clusterlock", "internal/kube/clusterlock", "internal/machineconfig", "internal/talos/machineconfig",
-			"internal/snapshot", "internal/snapshotstore", "snapshot.NewKeeper", "snapshotstore.NewRepository", "snapshot.", "snapshotstore.",
-		},
-	},
-}
-
-func TestReleases(t *testing.T) {
+func TestInterfaces(t *testing.T) {
 	if !*enabled {
 		t.Skip("run make compat")
 	}
-	for i, r := range releases {
-		t.Run(r.commit, func(t *testing.T) {
-			old := checkout(t, r.commit)
-			t.Run("GoAPI", func(t *testing.T) { checkGoAPI(t, r, old) })
-			t.Run("Schemas", func(t *testing.T) { checkSchemas(t, old) })
-			if i == len(releases)-1 {
-				t.Run("Rules", func(t *testing.T) { checkRules(t, old) })
-			}
-			t.Run("Examples", func(t *testing.T) { checkExamples(t, old) })
-			t.Run("Commands", func(t *testing.T) { checkCommands(t, r, old) })
-			t.Run("MakeTargets", func(t *testing.T) { checkKept(t, makeTargets(t, old), makeTargets(t, kit.Path())) })
-			data := writeData(t, r, old)
-			t.Run("Metrics", func(t *testing.T) { checkMetrics(t, data) })
-			t.Run("Objects", func(t *testing.T) { checkObjects(t, data) })
-			t.Run("Records", func(t *testing.T) { checkRecords(t, data) })
-			t.Run("Leases", func(t *testing.T) { checkLeases(t, data) })
-			t.Run("PKI", func(t *testing.T) { checkPKI(t, data) })
-			if slices.Contains(r.writers, "operations.go") {
-				t.Run("Snapshots", func(t *testing.T) { checkSnapshots(t, data) })
-			}
-			if slices.Contains(r.writers, "classes.go") {
-				t.Run("HardwarePins", func(t *testing.T) { checkHardwarePins(t, data) })
-				t.Run("VMRecords", func(t *testing.T) { checkVMRecords(t, data) })
-			}
+	old := t.TempDir()
+	extract := exec.CommandContext(t.Context(), "sh", "-c", `git archive "$0" docs examples package | tar -x -C "$1"`, latest, old)
+	extract.Dir = kit.Path()
+	if out, err := extract.CombinedOutput(); err != nil {
+		t.Fatalf("cannot extract commit %s: %v\n%s\nUse a Git clone with the full history: git fetch --unshallow", latest, err, out)
+	}
+	t.Run("Schemas", func(t *testing.T) { checkKept(t, describeSchemas(t, old), describeSchemas(t, kit.Path())) })
+	t.Run("Rules", func(t *testing.T) { checkRules(t, old) })
+	t.Run("Examples", func(t *testing.T) { checkExamples(t, old) })
+	for page, pattern := range referenceNames {
+		t.Run(page, func(t *testing.T) {
+			checkKept(t, namesIn(t, old, page, pattern), namesIn(t, kit.Path(), page, pattern))
 		})
 	}
 }
 
-// checkout extracts a commit into a temporary directory.
-func checkout(t *testing.T, commit string) string {
-	t.Helper()
-	if err := exec.Command("git", "cat-file", "-e", commit).Run(); err != nil {
-		t.Fatalf("cannot find commit %s: %v. Use a Git clone with the full history: git fetch --unshallow", commit, err)
-	}
-	dir, archive := t.TempDir(), filepath.Join(t.TempDir(), "release.tar")
-	run(t, kit.Path(), "git", "archive", "--output", archive, commit)
-	run(t, dir, "tar", "-xf", archive)
-	return dir
+// referenceNames finds the names in each generated reference page. A heading that the pattern matches qualifies the names below it.
+var referenceNames = map[string]*regexp.Regexp{
+	"ichorctl.md":       regexp.MustCompile(`(?m)^## (.+)|^ +((?:-\w, )?--[\w-]+)`),
+	"provider-flags.md": regexp.MustCompile("(?m)^## (.+)|`((?:-\\w, )?--[\\w\\[\\]-]+|[A-Z_]+`)"),
+	"metrics.md":        regexp.MustCompile("(?m)()^\\| `(.+?)`"),
+	"conditions.md":     regexp.MustCompile("(?m)()^- `(\\w+)`"),
 }
 
-// buildEnv returns an environment in which Go shares its build cache with make build.
-func buildEnv() []string {
-	return append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false")
-}
-
-// run returns the output of a command that must succeed.
-func run(t *testing.T, dir, program string, args ...string) string {
+func namesIn(t *testing.T, dir, page string, pattern *regexp.Regexp) (names []string) {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), program, args...)
-	cmd.Dir, cmd.Env = dir, buildEnv()
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		t.Fatalf("%s failed: %v\n%s", cmd, err, bytes.TrimSpace(out))
+	heading := ""
+	for _, m := range pattern.FindAllStringSubmatch(string(readFile(t, dir, "docs", "reference", page)), -1) {
+		heading = cmp.Or(m[1], heading)
+		names = append(names, heading+" "+m[2])
 	}
-	return string(out)
+	return names
 }
 
 // checkKept fails for each name of the release that is missing now.

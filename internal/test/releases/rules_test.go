@@ -13,8 +13,7 @@ import (
 )
 
 // checkRules fails for each validation rule that can refuse a value that a release accepts, unless testdata/rules.txt lists it. A program
-// cannot compare two patterns or CEL rules, so every new one needs a review. The rules that the release itself has are already in use,
-// so a comparison with the latest release suffices.
+// cannot compare two patterns or CEL rules, so every new one needs a review.
 func checkRules(t *testing.T, old string) {
 	before, now := loadSchemas(t, old), loadSchemas(t, kit.Path())
 	var found, known []string

@@ -24,9 +24,7 @@ type Runner struct {
 	Timeout time.Duration
 	// Force also runs the parts of a group that are current.
 	Force bool
-	// Omit excludes parts from Run. It is optional.
-	Omit func(Part) bool
-	Out  io.Writer
+	Out   io.Writer
 }
 
 // Run runs the named parts, and the parts of the named groups that are not current. It records each success immediately, and
@@ -37,9 +35,6 @@ func (r Runner) Run(ctx context.Context, names ...string) error {
 	parts, err := selectParts(r.Parts, names)
 	if err != nil {
 		return err
-	}
-	if r.Omit != nil {
-		parts = slices.DeleteFunc(parts, r.Omit)
 	}
 	var errs []error
 	for _, p := range parts {

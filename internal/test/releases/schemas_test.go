@@ -3,13 +3,10 @@ package releases
 import (
 	"bytes"
 	"fmt"
-	"go/types"
 	"slices"
 	"strings"
 	"testing"
 
-	"golang.org/x/exp/apidiff"
-	"golang.org/x/tools/go/packages"
 	extv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
@@ -17,42 +14,6 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
-
-// checkGoAPI compares the packages below apis. This includes the values of constants, such as reasons and annotation keys.
-func checkGoAPI(t *testing.T, r release, old string) {
-	current := loadAPI(t, kit.Path())
-	var found []string
-	for path, before := range loadAPI(t, old) {
-		if current[path] == nil {
-			found = append(found, "package "+path)
-			continue
-		}
-		for _, c := range apidiff.Changes(before, current[path]).Changes {
-			if !c.Compatible {
-				found = append(found, c.Message)
-			}
-		}
-	}
-	checkBreaks(t, found, r.apiBreaks)
-}
-
-func loadAPI(t *testing.T, dir string) map[string]*types.Package {
-	t.Helper()
-	loaded, err := packages.Load(&packages.Config{Mode: packages.NeedName | packages.NeedTypes, Dir: dir, Env: buildEnv()}, "./apis/...")
-	if err != nil || len(loaded) == 0 || packages.PrintErrors(loaded) > 0 {
-		t.Fatalf("cannot load the API in %s: %v", dir, err)
-	}
-	byPath := map[string]*types.Package{}
-	for _, p := range loaded {
-		byPath[p.PkgPath] = p.Types
-	}
-	return byPath
-}
-
-// checkSchemas compares the CRDs and XRDs.
-func checkSchemas(t *testing.T, old string) {
-	checkKept(t, describeSchemas(t, old), describeSchemas(t, kit.Path()))
-}
 
 // describeSchemas returns one line for each promise that the schemas make to a client.
 func describeSchemas(t *testing.T, dir string) []string {
