@@ -96,9 +96,12 @@ const (
 	// The reason `PKINotSaved` ends when it matches the Secret.
 	AnnotationSavedPKI = Group + "/saved-pki"
 
-	// AnnotationDeferredUpgrade on the PKI Secret holds the Talos version and schematic that the spec had when the provider was upgraded
-	// from v0.0.1, which did not upgrade Talos. No machine is upgraded to that build until you remove the annotation.
-	AnnotationDeferredUpgrade = Group + "/deferred-upgrade"
+	// AnnotationFormat on a TalosCluster is the version of the format in which the provider stores its data about that cluster.
+	AnnotationFormat = Group + "/format"
+
+	// AnnotationUpgradeHold on a TalosCluster is the cause for which a provider upgrade has stopped all changes, followed by a line break and
+	// the value of AnnotationRetry at that time. A new value releases the hold.
+	AnnotationUpgradeHold = Group + "/upgrade-hold"
 
 	// AnnotationClusterUID on the PKI Secret holds the UID of the TalosCluster that the Secret was created for.
 	AnnotationClusterUID = Group + "/cluster-uid"

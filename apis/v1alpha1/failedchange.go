@@ -3,6 +3,7 @@ package v1alpha1
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -32,6 +33,15 @@ type FailedChange struct {
 func IsRetried(annotations map[string]string, recorded string) bool {
 	retry := annotations[AnnotationRetry]
 	return retry != "" && retry != recorded
+}
+
+// UpgradeHold returns the cause for which a provider upgrade has stopped all changes. It is empty after a retry.
+func (c *TalosCluster) UpgradeHold() string {
+	cause, retry, _ := strings.Cut(c.GetAnnotations()[AnnotationUpgradeHold], "\n")
+	if IsRetried(c.GetAnnotations(), retry) {
+		return ""
+	}
+	return cause
 }
 
 // FailedChange returns the recorded failure of a removed machine, or nil.

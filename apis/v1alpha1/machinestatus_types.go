@@ -72,8 +72,7 @@ type TalosMachineObservation struct {
 	// Config is the observed state of the machine configuration.
 	// +optional
 	Config MachineConfigObservation `json:"config,omitempty"`
-	// ChangesDeferred is true after an upgrade from a provider version before v0.1.0, until the machine is found to be up to date. The
-	// provider starts no change on such a machine until the TalosCluster gets a new retry annotation or a new Talos version.
+	// ChangesDeferred is read only by a migration. The provider no longer sets it.
 	// +optional
 	ChangesDeferred bool `json:"changesDeferred,omitempty"`
 	// Warnings lists the settings of the machine that are probably a mistake. Each starts with the name of a validation rule.
@@ -108,12 +107,10 @@ type ImageObservation struct {
 	// Patched is true if a configuration patch sets the installer image.
 	// +optional
 	Patched bool `json:"patched,omitempty"`
-	// Deferral is set if an earlier provider version has managed the machine. It holds the last observed Talos version and retry
-	// annotation of the TalosCluster. While it is set, a change of the schematic needs a confirmation, which clears the field.
+	// Deferral is no longer set.
 	// +optional
 	Deferral string `json:"deferral,omitempty"`
-	// UnconfirmedSchematic is the ID of the desired schematic that waits for that confirmation. To confirm it, set the retry annotation of
-	// the TalosCluster to a new value.
+	// UnconfirmedSchematic is read only by a migration. The provider no longer sets it.
 	// +optional
 	UnconfirmedSchematic string `json:"unconfirmedSchematic,omitempty"`
 }

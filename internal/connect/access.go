@@ -38,8 +38,6 @@ type Access struct {
 	objects     dynamic.Interface
 	direct      *http.Client // connects to an individual API server at any address
 
-	pkiAnnotations map[string]string
-
 	// accepted and rejected are the probe clients that a machine must accept and reject after it has applied the current rotation phase.
 	accepted, rejected *probeClient
 }
@@ -88,7 +86,6 @@ func (c *Connector) newAccess(cluster *v1alpha1.TalosCluster, s resolvedConfig, 
 	a := &Access{Settings: s.settings, pool: c.pool, renewAt: now.Add(CredentialsTTL / 2)}
 	var err error
 	if pki != nil {
-		a.pkiAnnotations = pki.GetAnnotations()
 		if a.bundle, err = parsePKI(cluster, pki); err != nil {
 			return nil, err
 		}

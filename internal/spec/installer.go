@@ -6,7 +6,6 @@ import (
 
 	"k8s.io/utils/ptr"
 
-	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/installer"
@@ -31,33 +30,6 @@ func merge(ofCluster, ofMachine *v1alpha1.Installer) (i installer.Spec) {
 		}
 	}
 	return i
-}
-
-// EarlierInstaller returns the part of the installer that earlier releases compared with a running machine. They did not recognize some
-// factory images, and their topologies dropped empty lists.
-func EarlierInstaller(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) installer.Spec {
-	ofCluster, ofMachine := c.Spec.ForProvider.Installer, ownInstaller(m)
-	if m != nil && m.GetLabels()[topology.LabelTopology] != "" {
-		ofCluster, ofMachine = withoutEmptyLists(ofCluster), withoutEmptyLists(ofMachine)
-	}
-	i := merge(ofCluster, ofMachine)
-	if installer.WasUnrecognized(i.Image) {
-		return installer.Spec{}
-	}
-	return i
-}
-
-func withoutEmptyLists(i *v1alpha1.Installer) *v1alpha1.Installer {
-	rest := ptr.Deref(i, v1alpha1.Installer{})
-	for _, list := range []**[]string{&rest.Extensions, &rest.KernelArgs} {
-		if len(ptr.Deref(*list, nil)) == 0 {
-			*list = nil
-		}
-	}
-	if rest == (v1alpha1.Installer{}) {
-		return nil
-	}
-	return &rest
 }
 
 // ObservedImage returns the running image from the status of an installed machine. It reports false if the status has none.

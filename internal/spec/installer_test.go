@@ -6,7 +6,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
-	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/imagefactory"
@@ -63,26 +62,6 @@ func TestInstallerLevels(t *testing.T) {
 				t.Errorf("-want, +got:\n%s", diff)
 			}
 		})
-	}
-}
-
-func TestEarlierInstaller(t *testing.T) {
-	running := imagefactory.New([]string{"a"}, nil, imagefactory.Overlay{}).ID()
-	for name, tc := range map[string]struct {
-		installer              v1alpha1.Installer
-		isComposed, wasIgnored bool
-	}{
-		"EmptyList":         {v1alpha1.Installer{Extensions: &[]string{}}, false, false},
-		"ComposedEmptyList": {v1alpha1.Installer{Extensions: &[]string{}}, true, true},
-		"OtherExtension":    {v1alpha1.Installer{Extensions: &[]string{"b"}, KernelArgs: &[]string{}}, true, false},
-	} {
-		c, m := &v1alpha1.TalosCluster{}, &v1alpha1.TalosMachine{}
-		if c.Spec.ForProvider.Installer = &tc.installer; tc.isComposed {
-			m.SetLabels(map[string]string{topology.LabelTopology: "prod"})
-		}
-		if !Installer(c, m, "").ChangesSchematic(running) || EarlierInstaller(c, m).ChangesSchematic(running) == tc.wasIgnored {
-			t.Errorf("%s: the earlier installer is %+v", name, EarlierInstaller(c, m))
-		}
 	}
 }
 

@@ -5,7 +5,6 @@ package spec
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/talos/address"
@@ -60,17 +59,6 @@ func ContractVersion(c *v1alpha1.TalosCluster) string {
 		return v1alpha1.NormalizeVersion(ref.TalosVersion)
 	}
 	return c.Status.AtProvider.BeganWith
-}
-
-// Build identifies the desired Talos build of a machine, or of the cluster if m is nil: the version, followed by the schematic if it is
-// known.
-func Build(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) string {
-	return strings.TrimSpace(c.DesiredVersions().Talos + " " + Installer(c, m, "").SchematicID())
-}
-
-// EarlierBuild is like Build, with the result that earlier releases have recorded.
-func EarlierBuild(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) string {
-	return strings.TrimSpace(c.DesiredVersions().Talos + " " + EarlierInstaller(c, m).SchematicID())
 }
 
 // certSANs returns the SANs from the spec plus the host at which the provider reaches the machine. Talos includes its own IP addresses,

@@ -27,6 +27,7 @@ func rolloutPolicyOf(c *v1alpha1.TalosCluster, machines []facts.Machine, now tim
 		}
 	}
 	p := facts.RolloutPolicy{Paused: r.Paused, AcceptDowntime: r.AcceptDowntime, MaxConcurrent: 1}
+	p.UpgradeHold = c.UpgradeHold()
 	p.WorkersFirst = c.GetAnnotations()[v1alpha1.AnnotationRotation] == connect.KubernetesDrop
 	p.AlwaysPowerCycles, p.NeverPowerCycles = r.RebootMode == v1alpha1.RebootPowerCycle, r.RebootMode == v1alpha1.RebootKexec
 	if meta.IsPaused(c) {

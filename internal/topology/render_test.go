@@ -33,7 +33,7 @@ func TestEmptyObjectsAreComposed(t *testing.T) {
 	cluster, machine := &v1alpha1.TalosCluster{}, &v1alpha1.TalosMachine{}
 	for o, parameters := range map[any]any{cluster: &cluster.Spec.ForProvider, machine: &machine.Spec.ForProvider} {
 		visitOptionalObjects(reflect.ValueOf(parameters).Elem(), []string{"spec", "forProvider"}, func(path []string) {
-			s, err := structOf(o, true)
+			s, err := structOf(o)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -834,9 +834,8 @@ spec:
                       every reboot.
                     type: string
                   changesDeferred:
-                    description: |-
-                      ChangesDeferred is true after an upgrade from a provider version before v0.1.0, until the machine is found to be up to date. The
-                      provider starts no change on such a machine until the TalosCluster gets a new retry annotation or a new Talos version.
+                    description: ChangesDeferred is read only by a migration. The
+                      provider no longer sets it.
                     type: boolean
                   config:
                     description: Config is the observed state of the machine configuration.
@@ -994,9 +993,7 @@ spec:
                           an image that no Image Factory has built.
                         type: string
                       deferral:
-                        description: |-
-                          Deferral is set if an earlier provider version has managed the machine. It holds the last observed Talos version and retry
-                          annotation of the TalosCluster. While it is set, a change of the schematic needs a confirmation, which clears the field.
+                        description: Deferral is no longer set.
                         type: string
                       factory:
                         description: Factory is the host of the Image Factory that
@@ -1018,9 +1015,8 @@ spec:
                           with Secure Boot.
                         type: boolean
                       unconfirmedSchematic:
-                        description: |-
-                          UnconfirmedSchematic is the ID of the desired schematic that waits for that confirmation. To confirm it, set the retry annotation of
-                          the TalosCluster to a new value.
+                        description: UnconfirmedSchematic is read only by a migration.
+                          The provider no longer sets it.
                         type: string
                     type: object
                   install:

@@ -109,7 +109,6 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 		ready.Message = strings.TrimPrefix(ready.Message+"; "+err.Error(), "; ")
 	}
 	r := rolloutOf(f, c, lock)
-	r.deferred = p.defersUpgrade(c)
 	c.Status.AtProvider.Rollout = r.observation(c, e.clock.Now())
 	r.recordMetrics(c)
 	e.setConditions(c, transitioningCondition(approved), etcdHealthyCondition(h), r.condition(), ready)

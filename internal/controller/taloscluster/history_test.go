@@ -44,9 +44,8 @@ func TestClusterHistoryIsRecorded(t *testing.T) {
 			want: map[string]string{v1alpha1.AnnotationEndpoints: testEndpoint + "," + second},
 		},
 		"Earlier": {
-			reason: "The first release recorded no endpoints and did not upgrade Talos.",
 			secret: without(v1alpha1.AnnotationEndpoints),
-			want:   map[string]string{v1alpha1.AnnotationEndpoints: testEndpoint, v1alpha1.AnnotationDeferredUpgrade: testTalos},
+			want:   map[string]string{v1alpha1.AnnotationEndpoints: testEndpoint},
 		},
 	}
 	for name, tc := range cases {

@@ -19,6 +19,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
+	"github.com/maesh/provider-ichor/internal/migrate"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -41,6 +42,9 @@ func (r jobReconciler) Reconcile(ctx context.Context, req reconcile.Request) (re
 	c := &v1alpha1.TalosCluster{}
 	if err := r.kube.Get(ctx, req.NamespacedName, c); err != nil || c.TearingDown() || c.Status.AtProvider.ClusterID == "" {
 		return reconcile.Result{}, client.IgnoreNotFound(err)
+	}
+	if _, err := migrate.Check(c); err != nil {
+		return reconcile.Result{}, err
 	}
 	before := c.Status.DeepCopy()
 	after, err := r.job.run(ctx, c)

@@ -18,9 +18,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
-	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
@@ -207,13 +205,6 @@ func (p *pki) initialTalosVersion(c *v1alpha1.TalosCluster) string {
 	return initial
 }
 
-// defersUpgrade reports whether a machine runs an older Talos version than the spec, and the Secret forbids its upgrade.
-func (p *pki) defersUpgrade(c *v1alpha1.TalosCluster) bool {
-	return upgrade.IsBehind(c.DesiredVersions().Talos, c.Status.AtProvider.Versions.Talos) &&
-		(connect.DefersUpgrade(p.secret.GetAnnotations(), spec.Build(c, nil)) ||
-			connect.DefersUpgrade(p.secret.GetAnnotations(), spec.EarlierBuild(c, nil)))
-}
-
 // missingHistory returns the annotations that the Secret still lacks about the cluster's history: its initial Talos version and every
 // endpoint that it has had. For an imported PKI, the version comes from an exported file or the machines.
 // Endpoints are never removed, because the age of an
@@ -227,9 +218,6 @@ func (p *pki) missingHistory(c *v1alpha1.TalosCluster, f facts.Cluster) map[stri
 		} else if i >= 0 {
 			note[v1alpha1.AnnotationTalosContract] = f.Machines[i].Config.Contract
 		}
-	}
-	if connect.IsFromFirstRelease(is) {
-		note[v1alpha1.AnnotationDeferredUpgrade] = spec.Build(c, nil)
 	}
 	had := is[v1alpha1.AnnotationEndpoints]
 	if all := withEndpoint(cmp.Or(had, strings.Join(p.bundle.Endpoints(), ",")), endpoint); all != had {

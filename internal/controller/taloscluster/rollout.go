@@ -29,8 +29,6 @@ type rolloutStatus struct {
 
 	// newer explains how to update the spec after a manual upgrade, or is empty.
 	newer string
-	// deferred is true if a machine runs an older Talos version than the spec, and its upgrade is deferred.
-	deferred bool
 	// awaitsManifests is true if the bootstrap manifests still have to be applied.
 	awaitsManifests bool
 	// took lists the durations of the latest changes, the most recent first.
@@ -125,9 +123,6 @@ func (r rolloutStatus) condition() xpv2.Condition {
 		progress = "No machine is approved yet"
 	case r.Updated == r.Total && r.newer != "":
 		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.VersionDiffers, r.newer)
-	case r.Updated == r.Total && r.deferred:
-		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.VersionDiffers,
-			"The Talos upgrade is deferred. The ConfigApplied condition of each affected TalosMachine has the next step")
 	case r.Updated == r.Total && r.awaitsManifests:
 		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.UpdatingManifests,
 			progress+", but CoreDNS and kube-proxy are not. The condition ManifestsApplied has the details")

@@ -77,7 +77,11 @@ func newReconciler(mgr ctrl.Manager, o wiring.Options, conn *connector, record e
 	opts := append(wiring.ManagedOptions(o, managed.ControllerName(v1alpha1.TalosClusterGroupKind.String()), record, conn.with.uncached),
 		managed.WithTypedExternalConnector[*v1alpha1.TalosCluster](conn),
 		managed.WithFinalizer(resource.NewAPIFinalizer(mgr.GetClient(), v1alpha1.FinalizerCluster)),
-		managed.WithInitializers(),         // The external name is the cluster ID from the PKI.
+		// This replaces the initializer of the external name, which is the cluster ID from the PKI.
+		managed.WithInitializers(managed.InitializerFn(func(ctx context.Context, mg resource.Managed) error {
+			c, _ := mg.(*v1alpha1.TalosCluster) // The reconciler has only this kind.
+			return wiring.NewMigrator(mgr.GetClient(), conn.with.uncached, o).Run(ctx, c)
+		})),
 		managed.WithCreationGracePeriod(0), // The PKI is read back uncached.
 		managed.WithPollJitterHook(o.PollInterval/10),
 	)

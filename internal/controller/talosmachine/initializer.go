@@ -13,11 +13,15 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
+	"github.com/maesh/provider-ichor/internal/migrate"
 )
 
-// An initializer adds a non-controller owner reference from each TalosMachine to its TalosCluster, so that the TalosMachines are garbage
-// collected after a teardown. The reference does not block the deletion of the cluster.
-type initializer struct{ kube client.Client }
+// An initializer migrates the cluster of a TalosMachine. It also adds a non-controller owner reference to that cluster, so that the
+// TalosMachines are garbage collected after a teardown. The reference does not block the deletion of the cluster.
+type initializer struct {
+	kube     client.Client
+	migrator migrate.Migrator
+}
 
 // Initialize implements managed.Initializer.
 func (i *initializer) Initialize(ctx context.Context, obj resource.Managed) error {
@@ -25,7 +29,7 @@ func (i *initializer) Initialize(ctx context.Context, obj resource.Managed) erro
 	if !ok {
 		return fmt.Errorf("cannot initialize a %T: not a TalosMachine", obj)
 	}
-	if meta.WasDeleted(mg) || mg.ClusterName() == "" {
+	if mg.ClusterName() == "" {
 		return nil
 	}
 	cluster := &v1alpha1.TalosCluster{}
@@ -33,6 +37,9 @@ func (i *initializer) Initialize(ctx context.Context, obj resource.Managed) erro
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("cannot get the TalosCluster: %w", err)
+	}
+	if err := i.migrator.Run(ctx, cluster); err != nil || meta.WasDeleted(mg) {
+		return err
 	}
 	owned, err := controllerutil.HasOwnerReference(mg.GetOwnerReferences(), cluster, i.kube.Scheme())
 	if err != nil {

@@ -266,8 +266,6 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 	e.watches.Machines.SetNodeObserved(mg.GetUID(), known)
 	status.SetCordoned(mg, step.Outcome{Observed: f})
 	config := o.drift.Config
-	status.EndDeferral(mg, o.drift, m.Node)
-	status.SetUnconfirmedSchematic(mg, config)
 	o.cordoned = mg.Status.AtProvider.Cordoned
 	o.unfinished = o.cordoned || node.Outdated || o.locked || config.Last.IsOpen()
 	if config.ID() != "" { // The limit depends on all other machines.

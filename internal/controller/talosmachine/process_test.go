@@ -35,6 +35,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
+	"github.com/maesh/provider-ichor/internal/migrate"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/survey/drift"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -110,8 +111,10 @@ func newBench(t *testing.T, declared int, controlPlanes, workers []string) *benc
 	b.must(b.mgmt.Create(context.Background(), &v1alpha1.TalosCluster{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: namespace, Name: clusterName, UID: "cluster",
-			Finalizers:  []string{v1alpha1.FinalizerCluster},
-			Annotations: map[string]string{v1alpha1.AnnotationBootstrapped: "00000000-0000-4000-8000-000000000001"},
+			Finalizers: []string{v1alpha1.FinalizerCluster},
+			Annotations: map[string]string{
+				v1alpha1.AnnotationBootstrapped: "00000000-0000-4000-8000-000000000001", v1alpha1.AnnotationFormat: migrate.Format,
+			},
 		},
 		Spec: v1alpha1.TalosClusterSpec{
 			ManagedResourceSpec: xpv2.ManagedResourceSpec{ManagementPolicies: xpv2.ManagementPolicies{xpv2.ManagementActionAll}},
@@ -249,8 +252,6 @@ func (clusterClients) Watch(_ context.Context, _ string, _ func(talos.StateDiges
 func (d clusterClients) Drain() v1alpha1.MachineDrain { return d.b.site }
 
 func (d clusterClients) ImageFactory() string { return "factory.example.org" }
-
-func (d clusterClients) DefersUpgrade(string) bool { return false }
 
 func (d clusterClients) KeepsSnapshots() bool { return d.b.saves }
 
@@ -493,3 +494,6 @@ func (b *bench) cordoned() []string {
 	}
 	return names
 }
+
+// tryIntervals is wiring.TryTimeout in wait intervals.
+const tryIntervals = 20

@@ -41,15 +41,13 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 	if configure.Verdict(c) != configure.InSync { // Otherwise it was read from disk, and a confirmation has nothing to apply.
 		w.Change.Config = e.observed.drift.Desired
 	}
-	if c.IsUpgrade() && c.UnconfirmedSchematic == "" {
+	if c.IsUpgrade() {
 		// The spec can change while the lock is held, so every reconcile registers the schematic. An error must not stop a change in progress.
 		version := e.cluster.DesiredVersions().Talos
 		if err := e.registerSchematic(ctx, mg, version); err != nil && !e.observed.locked && !c.Last.IsOpen() {
 			markError(mg, err)
 			return err
 		}
-	}
-	if c.IsUpgrade() {
 		w.Change.Record.Deferred = ""
 		w.Change.Talos = act.Upgrade{Image: c.Upgrade.Image, WithReboot: c.Upgrade.WithReboot}
 		w.Change.Record = w.Change.Record.WithTalosVersion(c.Upgrade.Version)

@@ -17,14 +17,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey/drift"
 )
 
-// These durations are multiples of the wait interval, which is 15 seconds by default.
-const (
-	// settleIntervals is how long a machine is monitored after a change.
-	settleIntervals = 4
-	// tryIntervals is the try mode timeout. It must cover a kubelet restart, the static pods and the monitoring. A shorter timeout would
-	// revert good changes, and a longer one would leave a machine broken.
-	tryIntervals = 20
-)
+// settleIntervals is how many wait intervals a machine is monitored after a change.
+const settleIntervals = 4
 
 // Setup adds the TalosMachine controller.
 func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
@@ -44,7 +38,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		parts: parts{
 			kube: hinted.GetClient(), reader: mgr.GetAPIReader(), survey: d.Survey, cache: cache, locks: d.Locks,
 			runner: engine.Runner, actor: engine.Actor, hints: hints, marker: &marker{record: record, clock: o.Clock}, watches: watches,
-			drift:      &drift.Detector{Clock: o.Clock, Settle: settleIntervals * hints.Interval(), TryFor: tryIntervals * hints.Interval()},
+			drift:      &drift.Detector{Clock: o.Clock, Settle: settleIntervals * hints.Interval(), TryFor: wiring.TryTimeout(hints)},
 			factory:    imagefactory.NewClient(o.Clock),
 			idleMaxAge: o.PollInterval + o.PollInterval/4,
 		},
@@ -76,7 +70,7 @@ func reconcilerOptions(mgr ctrl.Manager, o wiring.Options, name string, c *conne
 		managed.WithTypedExternalConnector[*v1alpha1.TalosMachine](c),
 		managed.WithFinalizer(f),
 		managed.WithReferenceResolver(resolveOnce(mgr.GetClient())),
-		managed.WithInitializers(&initializer{kube: mgr.GetClient()}),
+		managed.WithInitializers(&initializer{kube: mgr.GetClient(), migrator: wiring.NewMigrator(mgr.GetClient(), c.reader, o)}),
 		managed.WithPollIntervalHook(c.watches.Machines.PollInterval),
 	)
 }

@@ -63,16 +63,15 @@ func TestUnbootableEncryptionIsRefused(t *testing.T) {
 		installed, desired string
 		tried              bool
 	}{
-		"Enabled":                      {desired: encryptState(oldKey)},
-		"EnabledInMainDocument":        {desired: "machine: {systemDiskEncryption: {ephemeral: {provider: luks2, keys: [" + oldKey + "]}}}"},
-		"Disabled":                     {installed: encryptState(oldKey)},
-		"KeyReplaced":                  {installed: encryptState(oldKey), desired: encryptState(newKey)},
-		"UserKeyReplaced":              {installed: encryptData(oldKey), desired: encryptData(newKey)},
-		"RawKeyReplaced":               {installed: userVolume("Raw", "osd", "!system_disk", oldKey), desired: userVolume("Raw", "osd", "!system_disk", newKey)},
-		"SwapEnabled":                  {installed: userVolume("Swap", "s", "system_disk"), desired: userVolume("Swap", "s", "system_disk", oldKey)},
-		"OtherFilesystem":              {installed: encryptData(), desired: encryptData() + "\nfilesystem: {type: ext4}"},
-		"EnabledByReleasedVersion":     {desired: encryptState(oldKey), tried: true},
-		"KeyReplacedByReleasedVersion": {installed: encryptState(oldKey), desired: encryptState(newKey), tried: true},
+		"Enabled":                  {desired: encryptState(oldKey)},
+		"EnabledInMainDocument":    {desired: "machine: {systemDiskEncryption: {ephemeral: {provider: luks2, keys: [" + oldKey + "]}}}"},
+		"Disabled":                 {installed: encryptState(oldKey)},
+		"KeyReplaced":              {installed: encryptState(oldKey), desired: encryptState(newKey)},
+		"UserKeyReplaced":          {installed: encryptData(oldKey), desired: encryptData(newKey)},
+		"RawKeyReplaced":           {installed: userVolume("Raw", "osd", "!system_disk", oldKey), desired: userVolume("Raw", "osd", "!system_disk", newKey)},
+		"SwapEnabled":              {installed: userVolume("Swap", "s", "system_disk"), desired: userVolume("Swap", "s", "system_disk", oldKey)},
+		"OtherFilesystem":          {installed: encryptData(), desired: encryptData() + "\nfilesystem: {type: ext4}"},
+		"EnabledByReleasedVersion": {desired: encryptState(oldKey), tried: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b, x := newEncrypted(t, tc.installed)

@@ -22,21 +22,23 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
+	"github.com/maesh/provider-ichor/internal/migrate"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 type reconciler struct {
 	kube client.Client
 	// reader is uncached, because each reconcile must observe what the previous one recorded on the operation and its cluster.
-	reader client.Reader
-	survey survey.Reader
-	cache  survey.CacheReader
-	runner *disruption.Runner
-	locks  *disruption.Locker
-	clock  clock.PassiveClock
-	events event.Recorder
-	open   wiring.Opener
-	wait   time.Duration
+	reader   client.Reader
+	survey   survey.Reader
+	cache    survey.CacheReader
+	runner   *disruption.Runner
+	locks    *disruption.Locker
+	clock    clock.PassiveClock
+	events   event.Recorder
+	open     wiring.Opener
+	wait     time.Duration
+	migrator migrate.Migrator
 	// snapshots opens the snapshot store of a cluster, and background runs the snapshot transfers.
 	snapshots  wiring.StoreOpener
 	background *act.Background
@@ -100,6 +102,11 @@ func (p *reconcileState) runNextStep(ctx context.Context) (reconcile.Result, err
 	isDeleted := kerrors.IsNotFound(err)
 	if err != nil && !isDeleted {
 		return reconcile.Result{}, fmt.Errorf("cannot get TalosCluster %q: %w", key.Name, err)
+	}
+	if !isDeleted {
+		if err := p.migrator.Run(ctx, cluster); err != nil {
+			return p.markStepFailed(err), nil
+		}
 	}
 	f, err := p.cache.WithTarget(ctx, key, "")
 	if err != nil {

@@ -33,6 +33,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
+	"github.com/maesh/provider-ichor/internal/migrate"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
@@ -74,7 +75,9 @@ func newWorld(t *testing.T, controlPlanes int, spec v1alpha1.TalosOperationSpec)
 	w.create(&v1alpha1.TalosCluster{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: namespace, Name: clusterName, UID: "cluster",
-			Annotations: map[string]string{v1alpha1.AnnotationBootstrapped: "00000000-0000-4000-8000-000000000001"},
+			Annotations: map[string]string{
+				v1alpha1.AnnotationBootstrapped: "00000000-0000-4000-8000-000000000001", v1alpha1.AnnotationFormat: migrate.Format,
+			},
 		},
 		Spec: v1alpha1.TalosClusterSpec{ForProvider: v1alpha1.TalosClusterParameters{
 			ControlPlane: v1alpha1.ControlPlaneParameters{Count: controlPlanes},

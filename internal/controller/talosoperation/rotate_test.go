@@ -196,17 +196,17 @@ func TestRotationWaitsForEveryDisk(t *testing.T) {
 	}
 }
 
-// inheritsDrop is a rotation that a provider version without disk checks left in phase Drop, after a power cut has restored the original
+// inheritsDrop is a rotation that a migration has returned from phase Drop to Swap, after a power cut has restored the original
 // configuration on every machine. The rotation must go through all phases again.
 func inheritsDrop(t *testing.T) ordeal {
 	t.Helper()
 	w := newWorld(t, 1, rotatesCA("Talos"))
 	withPKI(t, w)
 	original := w.render(clients{w: w}.Bundle(), "w-1")
-	w.reachPhase(machineconfig.RotationDrop)
+	w.reachPhase(machineconfig.RotationSwap)
 	pki := &corev1.Secret{}
 	w.must(w.mgmt.Get(t.Context(), types.NamespacedName{Namespace: namespace, Name: connect.PKISecretName(clusterName)}, pki))
-	pki.Data[connect.PKIRotationKey] = bytes.Replace(pki.Data[connect.PKIRotationKey], []byte("verified: true\n"), nil, 1)
+	pki.Data[connect.PKIRotationKey] = bytes.Replace(pki.Data[connect.PKIRotationKey], []byte("verified: true"), []byte("verified: false"), 1)
 	w.must(w.mgmt.Update(t.Context(), pki))
 	for _, m := range w.Machines {
 		m.Persistent = original

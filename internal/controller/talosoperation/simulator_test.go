@@ -33,6 +33,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/migrate"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -123,6 +124,7 @@ func newSimulation(t *testing.T) *simulation {
 	keeper := snapshotstore.NewRepository(snapshotstore.Directory(t.TempDir()), clusterName, snapshotstore.Keys{})
 	s.reconciler = &reconciler{
 		kube:       mgmt,
+		migrator:   migrate.Migrator{Kube: mgmt, Uncached: mgmt, Clock: now},
 		reader:     mgmt,
 		survey:     surveyor,
 		cache:      surveyor.Cache(),

@@ -30,8 +30,6 @@ type Clients interface {
 	ImageFactory() string
 	// KeepsSnapshots reports whether a snapshot store is configured.
 	KeepsSnapshots() bool
-	// DefersUpgrade reports whether upgrades to a Talos build wait for the user's confirmation.
-	DefersUpgrade(build string) bool
 }
 
 // An Opener returns the clients of a cluster, or *connect.NotReadyError if the cluster has no credentials yet. For a removal, it tolerates

@@ -21,6 +21,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/kube/shard"
+	"github.com/maesh/provider-ichor/internal/migrate"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -54,6 +55,11 @@ type Dependencies struct {
 
 // A StoreOpener opens the snapshot store of a cluster.
 type StoreOpener func(context.Context, *v1alpha1.TalosCluster) (*snapshotstore.Repository, error)
+
+// NewMigrator returns the Migrator that each controller runs before it uses the data of a cluster.
+func NewMigrator(kube client.Client, uncached client.Reader, o Options) migrate.Migrator {
+	return migrate.Migrator{Kube: kube, Uncached: uncached, Clock: o.Clock, TryFor: TryTimeout(requeue.NewHints(o.Wait))}
+}
 
 // An Engine executes the steps of one controller.
 type Engine struct {

@@ -108,8 +108,6 @@ var configs = map[string]Config{
 	"failed-early":     upgrade(Upgrade{FellBack: true}, Config{Last: lastFailure, Underway: true}),
 	"failed-late":      upgrade(Upgrade{Prepared: true, IsDefaultBoot: true}, Config{Last: lastFailure, Withdrawn: true, Underway: true}),
 	"failed-with-grub": upgrade(Upgrade{Prepared: true}, Config{Last: lastFailure, Withdrawn: true, Underway: true}),
-	"unconfirmed":      upgrade(Upgrade{}, Config{UnconfirmedSchematic: "id"}),
-	"unconfirmed-late": upgrade(Upgrade{}, Config{UnconfirmedSchematic: "id", Last: lastUpgrade, Underway: true}),
 	"installed-idle":   upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade}),
 	"withdrawn-and-drifted": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false), Change: "c1", Last: lastUpgrade,
@@ -278,7 +276,9 @@ func TestScenarios(t *testing.T) {
 		if !ok {
 			d.Fatalf(t, "there is no configuration %q", d.Cmd)
 		}
-		config.IsDeferred = isDeferred
+		if isDeferred {
+			f.Rollout.UpgradeHold = "w-1 has an earlier status"
+		}
 		decision := Next(f, target, config)
 		agrees(t, f, target, config, decision)
 		if wait, waits := decision.(step.Wait); waits && isDeferred {

@@ -61,11 +61,6 @@ type Config struct {
 	KeepsKubernetes bool
 	// Irreversible is true if the configuration upgrades the API server to a version whose data the previous version cannot read.
 	Irreversible bool
-	// IsDeferred is true if no change may start, because a provider upgrade may be its only cause.
-	IsDeferred bool
-	// UnconfirmedSchematic is the desired schematic if a provider upgrade may have altered the installer in the spec. No change may start
-	// while it is set.
-	UnconfirmedSchematic string
 	// HasSnapshotStore is true if a store for etcd snapshots is configured.
 	HasSnapshotStore bool
 

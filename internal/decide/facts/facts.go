@@ -102,8 +102,10 @@ type Origin struct {
 	Revision string
 }
 
-// A RolloutPolicy specifies when the machines of a cluster may be disrupted, and how many at a time.
+// A RolloutPolicy specifies when the machines of a cluster may be disrupted, and how many at a time. Package gate evaluates its strings.
 type RolloutPolicy struct {
+	// UpgradeHold is why a migration of the stored data has stopped all changes, or empty.
+	UpgradeHold string
 	// Paused is the reason why no disruption may start, or empty.
 	Paused string
 	// Suspended names the object whose crossplane.io/paused annotation stops new disruptions, such as "TalosCluster prod", or is empty.
@@ -114,7 +116,7 @@ type RolloutPolicy struct {
 	UnmetCheck string
 	// Blocked explains why the surveyed machine cannot move to the desired versions, or is empty.
 	Blocked string
-	// TalosBlocked is like Blocked, but applies only to a Talos upgrade. That upgrade may be deferred, while other changes continue.
+	// TalosBlocked is like Blocked, but applies only to a Talos upgrade. Other changes continue.
 	TalosBlocked string
 	// MaxConcurrent is the number of workers that may be updated at the same time.
 	MaxConcurrent int

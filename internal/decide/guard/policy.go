@@ -6,6 +6,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/gate"
 )
 
 // Policy refuses to change a machine that is paused, or whose management policies do not grant the access.
@@ -28,13 +29,14 @@ func Policy(m facts.Machine, access facts.Access) *Refusal {
 		"The management policies of TalosMachine %s do not allow this change", m.Name).CoveringPolicies()
 }
 
-// Suspended refuses to start a disruption while the TalosCluster or its topology has the Crossplane pause annotation.
-func Suspended(f facts.Cluster) *Refusal {
-	if f.Rollout.Suspended == "" {
+// Recovery refuses a restore or a CA rotation while a gate stops it.
+func Recovery(f facts.Cluster) *Refusal {
+	reason, message := gate.Closed(f, "", gate.Recovery)
+	problem, nextStep, isClosed := strings.Cut(message, ". ")
+	if !isClosed {
 		return nil
 	}
-	return Refuse(reasons.RolloutPaused, "Remove its crossplane.io/paused annotation",
-		"%s is paused, so no new disruption starts", f.Rollout.Suspended)
+	return Refuse(reason, nextStep, "%s", problem)
 }
 
 // Peer refuses to remove the target's etcd member through another control plane if every healthy voter is paused or observe-only.

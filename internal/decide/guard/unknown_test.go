@@ -19,8 +19,8 @@ func TestUnknown(t *testing.T) {
 			"Policy": func(in input) fixture.Result {
 				return fixture.Decided(step.Refuse{Refusal: guard.Policy(in.Machine(), facts.Update)})
 			},
-			"Suspended": func(in input) fixture.Result {
-				return fixture.Decided(step.Refuse{Refusal: guard.Suspended(in.Cluster)})
+			"Recovery": func(in input) fixture.Result {
+				return fixture.Decided(step.Refuse{Refusal: guard.Recovery(in.Cluster)})
 			},
 			"Peer": func(in input) fixture.Result {
 				return fixture.Decided(step.Refuse{Refusal: guard.Peer(in.Cluster, in.Target)})

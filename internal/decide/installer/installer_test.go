@@ -126,10 +126,6 @@ func TestChangesSchematic(t *testing.T) {
 			t.Errorf("%+v changes the schematic %q: %t", tc.spec, tc.running, got)
 		}
 	}
-	if !WasUnrecognized(official("installer-secureboot", a)) || !WasUnrecognized(official("digital-ocean-installer", a)) ||
-		WasUnrecognized(official("metal-installer", a)) {
-		t.Error("earlier releases recognized only a platform of one word")
-	}
 }
 
 func TestKeep(t *testing.T) {

@@ -25,9 +25,8 @@ type reference struct {
 	hasDigest       bool
 	// factory and schematic are set for the image of a factory.
 	factory, schematic string
-	// name is the result of nameFor, or empty if the platform is unknown. wasUnrecognized is the result of WasUnrecognized.
-	name            string
-	wasUnrecognized bool
+	// name is the result of nameFor, or empty if the platform is unknown.
+	name string
 }
 
 // nameFor returns the name that a factory uses for the installer of a platform.
@@ -55,7 +54,6 @@ func parse(image string) reference {
 	platform, isInstaller := strings.CutSuffix("-"+kind, "-installer")
 	if isInstaller && factory != "" && len(id) == len(plainSchematic) && strings.Trim(id, "0123456789abcdef") == "" {
 		r.factory, r.schematic, r.name = factory, id, nameFor(strings.TrimPrefix(platform, "-"), secureBoot)
-		r.wasUnrecognized = strings.Count(platform, "-") != 1
 	}
 	return r
 }
@@ -70,6 +68,3 @@ func (r reference) isStock() bool { return r.repository == stockRepository }
 
 // isCustom reports whether the image is neither the stock installer nor from a factory.
 func (r reference) isCustom() bool { return r.repository != "" && r.name == "" }
-
-// WasUnrecognized reports whether earlier releases did not recognize a factory image, whose platform is missing or has a hyphen.
-func WasUnrecognized(image string) bool { return parse(image).wasUnrecognized }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/gate"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/reboot"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -245,7 +246,7 @@ func (h machineRun) defragment() step.Decision {
 // upgraded again.
 func (h machineRun) awaitUnpaused() step.Decision {
 	if h.o.Down == step.Rollback {
-		return h.WaitIfSuspended()
+		return h.WaitAtGate(gate.Recovery)
 	}
 	return h.WaitIfPaused()
 }

@@ -100,6 +100,10 @@ func TestPlan(t *testing.T) {
 		"VolumesDelayNoReplacement": {outdated(func(o *Observed) {
 			o.Groups[1].Count, o.Machines[2].Deleting, o.Machines[2].Removal = 1, true, Condition{Status: "False", Reason: "LocalVolumes"}
 		}), "adds w-3"},
+		"AllHaveData": {func(o *Observed) {
+			o.Groups[1].Count, o.Machines[2].Removable = 1, Condition{Status: "False", Reason: "LocalVolumes"}
+			o.Machines[1].LocalData, o.Machines[2].LocalData = ProtectedData, ProtectedData
+		}, "w-2: LocalVolumes"},
 		"OutageKeepsData": {func(o *Observed) {
 			m := &o.Machines[2]
 			o.Groups[1].Count, m.LocalData, m.Ready, m.Removable = 1, ProtectedData, no, Condition{Status: "False", Reason: "LocalVolumes"}

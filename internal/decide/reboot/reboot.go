@@ -57,18 +57,19 @@ func (r Reboot) Start() step.Decision {
 // Finish waits until the machine is healthy and then uncordons its Node. It returns nil when the reboot is complete. It does not wait
 // before bootstrap, because no machine can be healthy yet and holding the lock would block Bootstrap.
 func (r Reboot) Finish() step.Decision {
-	if etcd.AwaitsBootstrap(r.Cluster) {
-		return nil
-	}
-	return step.First(r.waitForMachine, r.uncordonForDaemonSets, r.waitForDaemonSets, r.Uncordon)
+	return r.afterBootstrap(r.waitForMachine, r.uncordonForDaemonSets, r.waitForDaemonSets, r.Uncordon)
 }
 
 // WaitUntilHealthy is Finish without the uncordon.
 func (r Reboot) WaitUntilHealthy() step.Decision {
+	return r.afterBootstrap(r.waitForMachine, r.waitForDaemonSets)
+}
+
+func (r Reboot) afterBootstrap(steps ...func() step.Decision) step.Decision {
 	if etcd.AwaitsBootstrap(r.Cluster) {
 		return nil
 	}
-	return step.First(r.waitForMachine, r.waitForDaemonSets)
+	return step.First(steps...)
 }
 
 func (r Reboot) waitForMachine() step.Decision {

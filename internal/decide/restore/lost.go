@@ -16,7 +16,7 @@ func NextLost(f facts.Cluster) step.Decision {
 	for _, m := range f.Machines {
 		t := step.NewTarget(f, m)
 		if !f.WipesLost || !hasReturned(t) || t.Busy() || guard.Identity(f, m.ID) != nil ||
-			guard.Policy(m, facts.Update) != nil || guard.Suspended(f) != nil {
+			guard.Policy(m, facts.Update) != nil || guard.Recovery(f) != nil {
 			continue
 		}
 		return t.Act(step.WipeData, "Wiping the etcd and pod data on %s, which was listed as lost in the last restore", m.Name)

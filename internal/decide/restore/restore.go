@@ -178,7 +178,7 @@ func Validate(f facts.Cluster, r Restore) *guard.Refusal {
 				"operation that does not list it in spec.restore.lost",
 			"TalosCluster %s has no control plane left on which to bootstrap etcd", f.Name)
 	}
-	return guard.Suspended(f)
+	return guard.Recovery(f)
 }
 
 // checkControlPlane refuses the restore if it is unknown whether a control plane has old etcd data. Together with a second such machine,

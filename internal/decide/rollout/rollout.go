@@ -18,6 +18,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/gate"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
@@ -36,11 +37,9 @@ type Change struct {
 func CheckOrder(t step.Target, change Change) step.Decision {
 	r := &candidate{Target: t, change: change, leaders: findLeaders(t.Cluster), proven: MaxConcurrent(t.Cluster, t.Machine, change.ID) > 0}
 	return step.First(
-		t.WaitIfPaused,
+		func() step.Decision { return t.WaitAtGate(gate.Change) },
 		r.awaitHolds,
-		r.awaitWindow,
-		r.awaitChecks,
-		r.awaitPreflight,
+		r.awaitGates,
 		r.checkRemovedFailures,
 		r.checkFailures,
 		r.awaitWorkers,
@@ -94,37 +93,20 @@ func (r *candidate) isUnused() bool {
 	return node.AwaitsImage
 }
 
-func (r *candidate) awaitWindow() step.Decision {
-	if r.Cluster.Rollout.WindowClosed == "" || r.isUnused() {
-		return nil
+// awaitGates waits at the gates that stop only some changes. Without the preflight checks, a problem would show only when an upgraded
+// machine fails to start.
+func (r *candidate) awaitGates() step.Decision {
+	var w gate.Work
+	if !r.isUnused() {
+		w |= gate.ChangeInService
 	}
-	return r.Wait(reasons.OutsideWindow, "Changes start only within spec.forProvider.rollout.windows of TalosCluster %s. %s. Resumes "+
-		"automatically when a window opens",
-		r.Cluster.Name, r.Cluster.Rollout.WindowClosed)
-}
-
-func (r *candidate) awaitChecks() step.Decision {
-	if r.Cluster.Rollout.UnmetCheck == "" || r.isUnused() {
-		return nil
+	if !r.change.PrecedesUpgrade {
+		w |= gate.VersionChange
 	}
-	return r.Wait(reasons.CheckUnmet, "Changes start only when spec.forProvider.rollout.checks of TalosCluster %s pass: %s. Resumes "+
-		"automatically when the checks pass",
-		r.Cluster.Name, r.Cluster.Rollout.UnmetCheck)
-}
-
-// awaitPreflight waits until the upgrade preflight checks pass. Without them, a problem would show only when an upgraded machine fails to
-// start.
-func (r *candidate) awaitPreflight() step.Decision {
-	why := r.Cluster.Rollout.Blocked
 	if r.change.Talos != "" {
-		why = cmp.Or(why, r.Cluster.Rollout.TalosBlocked)
+		w |= gate.TalosUpgrade
 	}
-	if why == "" || r.change.PrecedesUpgrade {
-		return nil
-	}
-	return r.Wait(reasons.CheckUnmet, "The upgrade of TalosCluster %s is blocked by a preflight check: %s. Resumes automatically "+
-		"when the check passes",
-		r.Cluster.Name, why)
+	return r.WaitAtGate(w)
 }
 
 // awaitWorkers blocks a control plane until every worker has the desired configuration, if workers are updated first. Unlike awaitOrder,

@@ -109,7 +109,7 @@ func Validate(f facts.Cluster, r Rotation, others []facts.Operation) *guard.Refu
 				"%s does not run the desired configuration, which blocks the CA rotation", m.Name)
 		}
 	}
-	return guard.Suspended(f)
+	return guard.Recovery(f)
 }
 
 // Targets returns the machines that must complete each phase.

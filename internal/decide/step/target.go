@@ -9,6 +9,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/gate"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 )
 
@@ -97,33 +98,25 @@ func (t Target) WaitForVolumes() Decision {
 	)
 }
 
-// WaitIfPaused waits while the rollout is paused, or while WaitIfSuspended waits.
-func (t Target) WaitIfPaused() Decision {
-	if t.Cluster.Rollout.Paused == "" {
-		return t.WaitIfSuspended()
-	}
-	return t.Wait(reasons.RolloutPaused, "TalosCluster %s is paused: %s. Resumes automatically when spec.forProvider.rollout.paused "+
-		"is removed", t.Cluster.Name, t.Cluster.Rollout.Paused)
-}
-
-// WaitIfSuspended waits while the TalosCluster or its topology has the Crossplane pause annotation.
-func (t Target) WaitIfSuspended() Decision {
-	if refusal := guard.Suspended(t.Cluster); refusal != nil {
-		return t.Wait(refusal.Reason, "%s", refusal.Error())
+// WaitAtGate waits while a gate stops the work.
+func (t Target) WaitAtGate(w gate.Work) Decision {
+	if reason, message := gate.Closed(t.Cluster, t.Machine.Name, w); reason != "" {
+		return t.Wait(reason, "%s", message)
 	}
 	return nil
 }
+
+// WaitIfPaused waits while a gate stops all new disruptions.
+func (t Target) WaitIfPaused() Decision { return t.WaitAtGate(gate.Disruption) }
 
 // WaitForChecks waits until the rollout checks pass. A machine whose Node is missing or not Ready does not wait: it provides no capacity,
 // and it may be the reason why a check fails.
 func (t Target) WaitForChecks() Decision {
 	node, known := t.Machine.Node.Get()
-	if t.Cluster.Rollout.UnmetCheck == "" || (known && !node.Ready) || etcd.IsUnhealthy(t.Cluster, t.Machine) {
+	if (known && !node.Ready) || etcd.IsUnhealthy(t.Cluster, t.Machine) {
 		return nil
 	}
-	return t.Wait(reasons.CheckUnmet, "%s is not disrupted while a check in spec.forProvider.rollout.checks of TalosCluster %s fails: %s. "+
-		"Resumes automatically when the check passes. To proceed without it, remove the check",
-		t.Machine.Name, t.Cluster.Name, t.Cluster.Rollout.UnmetCheck)
+	return t.WaitAtGate(gate.DisruptionInService)
 }
 
 // WaitIfHeld waits while the machine has a hold. In the message, subject names the work or machine on hold, and effect describes the

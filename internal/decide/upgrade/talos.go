@@ -23,10 +23,6 @@ type Talos struct {
 	// Schematic is the image schematic of the machine. DesiredSchematic is empty if the spec accepts any.
 	Schematic        facts.Known[string]
 	DesiredSchematic string
-	// Deferred is true if the upgrade to this build waits for the user's confirmation.
-	Deferred bool
-	// ProtectsSchematic is true if a change of the schematic needs a confirmation, because a provider upgrade may be its cause.
-	ProtectsSchematic bool
 
 	// The remaining fields are expensive to compute. Plan reads them only if IsDue is true or the last change is an open upgrade.
 
@@ -54,27 +50,14 @@ type Installation struct {
 	EntryChanged facts.Known[bool]
 }
 
-// IsNeeded reports whether the spec has a newer Talos version than the machine, or the same version with a different schematic.
-func (t Talos) IsNeeded() bool {
+// IsDue reports whether the spec has a newer Talos version than the machine, or the same version with a different schematic.
+func (t Talos) IsDue() bool {
 	running, known := t.Running.Get()
 	if !known || running != t.Desired {
 		return known && compat.Newer(t.Desired, running)
 	}
-	return t.changesSchematic()
-}
-
-func (t Talos) changesSchematic() bool {
 	schematic, known := t.Schematic.Get()
 	return known && t.DesiredSchematic != "" && t.DesiredSchematic != schematic
-}
-
-// IsDue reports whether the machine needs an upgrade that is not deferred.
-func (t Talos) IsDue() bool { return t.IsNeeded() && !t.Deferred }
-
-// needsConfirmation reports whether the upgrade would change a protected schematic. An upgrade to that image that has already started
-// is completed.
-func (t Talos) needsConfirmation(last configure.Last) bool {
-	return t.ProtectsSchematic && t.IsDue() && t.changesSchematic() && (!last.IsOpenUpgrade() || last.Change != t.Image)
 }
 
 // Plan returns the comparison c with the Talos upgrade that the machine gets next, if there is one.
@@ -93,11 +76,6 @@ func Plan(f facts.Cluster, c configure.Config, t Talos, last Installation) (conf
 		}
 		return t.track(c, c.Last.Talos, c.Last.Change, last), nil
 	}
-	if t.needsConfirmation(c.Last) {
-		if c.UnconfirmedSchematic = t.DesiredSchematic; c.Last.IsOpenUpgrade() && t.hasBooted(c.Last) {
-			return c, nil // No upgrade may replace the record, so the last one is verified first.
-		}
-	}
 	if isChanging(c) || !t.IsDue() || t.followsFailedPull(f, c) {
 		return c, nil
 	}
@@ -112,7 +90,7 @@ func Plan(f facts.Cluster, c configure.Config, t Talos, last Installation) (conf
 // default boot entry is unknown, so the withdrawal is completed even if the spec has the version again.
 func (t Talos) isWithdrawn(last configure.Last) bool {
 	hasVersion := facts.Is(t.Running, last.Talos)
-	return last.IsOpen() && !t.hasBooted(last) && (last.Withdrawn || compat.Newer(last.Talos, t.Desired) || (hasVersion && !t.IsNeeded()))
+	return last.IsOpen() && !t.hasBooted(last) && (last.Withdrawn || compat.Newer(last.Talos, t.Desired) || (hasVersion && !t.IsDue()))
 }
 
 // hasBooted reports whether the machine runs the image of the last upgrade.

@@ -46,8 +46,6 @@ func TestPlan(t *testing.T) {
 		}
 	}
 	drifted := func(in *planInput) { in.config.Active = facts.Of(false) }
-	protected := func(in *planInput) { in.talos.ProtectsSchematic, in.talos.DesiredSchematic = true, "other" }
-	otherImage := func(in *planInput) { in.talos.Image = "other" }
 	for name, tc := range map[string]struct {
 		change func(*planInput)
 		// want lists the version and the flags of the upgrade, or holds part of the error. It is empty without an upgrade.
@@ -57,7 +55,6 @@ func TestPlan(t *testing.T) {
 		"UnknownConfig":   {func(in *planInput) { in.config.Active = facts.Known[bool]{} }, ""},
 		"UnknownVersion":  {func(in *planInput) { in.talos.Running = facts.Known[string]{} }, ""},
 		"NoDowngrade":     {func(in *planInput) { in.talos.Desired = older }, ""},
-		"Deferred":        {func(in *planInput) { in.talos.Deferred = true }, ""},
 		"OpenChangeFirst": {func(in *planInput) { in.config.Last.Change = "c1" }, ""},
 		"UnsavedConfig":   {func(in *planInput) { in.config.Persistent = facts.Of(false) }, ""},
 		"CorrectionFirst": {func(in *planInput) {
@@ -97,14 +94,6 @@ func TestPlan(t *testing.T) {
 		"FailedAndRolledBack":  {recorded(Installation{BootID: "earlier", Prepared: true}, failed, rolledBack), newer + " fell-back one-way"},
 		"SchematicInstalled":   {otherSchematic("new"), current + " default prepared"},
 		"SchematicWithdrawn":   {otherSchematic(""), current + " default prepared withdrawn"},
-		"Protected":            {protected, newer + " one-way unconfirmed"},
-		"ProtectedAndKept":     {func(in *planInput) { protected(in); in.talos.DesiredSchematic = "" }, newer + " one-way"},
-		"ProtectedAndStarted":  {recorded(Installation{}, protected), newer + " one-way"},
-		"ProtectedAfterStart":  {recorded(Installation{}, protected, otherImage), newer + " one-way unconfirmed"},
-		"ProtectedInInstall":   {recorded(Installation{BootID: "boot"}, protected, otherImage), newer + " one-way"},
-		"ProtectedAfterBoot": {
-			recorded(Installation{BootID: "earlier"}, protected, otherImage, func(in *planInput) { in.talos.Running = facts.Of(newer) }), "",
-		},
 		"Withdrawn": {
 			recorded(Installation{BootID: "boot", Prepared: true}, func(in *planInput) { in.talos.Desired = current }),
 			newer + " default prepared withdrawn",
@@ -130,7 +119,7 @@ func describe(c configure.Config) string {
 	u := c.Upgrade
 	flags := map[string]bool{
 		"prepared": u.Prepared, "default": u.IsDefaultBoot, "fell-back": u.FellBack, "with-reboot": u.WithReboot, "one-way": u.Irreversible,
-		"withdrawn": c.Withdrawn, "unconfirmed": c.IsUpgrade() && c.UnconfirmedSchematic != "",
+		"withdrawn": c.Withdrawn,
 	}
 	maps.DeleteFunc(flags, func(_ string, set bool) bool { return !set })
 	return strings.TrimSpace(u.Version + " " + strings.Join(slices.Sorted(maps.Keys(flags)), " "))

@@ -66,11 +66,6 @@ func KubeletForJoin(allowed string, running []string) string {
 	return cmp.Or(allowed, compat.Oldest(running))
 }
 
-// IsBehind reports whether any of the running versions is older than the desired one.
-func IsBehind(desired string, running []string) bool {
-	return compat.Newer(desired, compat.Oldest(running))
-}
-
 // SameMinor reports whether two versions differ at most in their patch version.
 func SameMinor(a, b string) bool { return compat.Minor(a) == compat.Minor(b) }
 
@@ -114,22 +109,18 @@ func ClusterNotice(f facts.Cluster, desired Versions) string {
 		" under versions"
 }
 
-// Notice explains why the machine keeps a Talos build that differs from the spec, or is empty. secret is the name of the PKI Secret.
-func (t Talos) Notice(secret string) string {
+// Notice explains why the machine keeps a newer Talos version than the spec has, or is empty.
+func (t Talos) Notice() string {
 	running, _ := t.Running.Get()
-	switch {
-	case compat.Newer(running, t.Desired):
-		next := editSpecAdvice(t.Cluster, "talos", running)
-		if err := compat.CheckTalos(running); err != nil {
-			next = "Update the provider: " + err.Error()
-		}
-		return fmt.Sprintf("The machine runs Talos %s, which is newer than the desired version %s. The provider does not downgrade it. "+
-			"%s", running, t.Desired, next)
-	case t.IsNeeded() && t.Deferred:
-		return fmt.Sprintf("The upgrade to Talos %s is deferred, because that version was in the spec before the provider supported "+
-			"Talos upgrades. To start it, remove the annotation ichor.maesh.dev/deferred-upgrade from Secret %s", t.Desired, secret)
+	if !compat.Newer(running, t.Desired) {
+		return ""
 	}
-	return ""
+	next := editSpecAdvice(t.Cluster, "talos", running)
+	if err := compat.CheckTalos(running); err != nil {
+		next = "Update the provider: " + err.Error()
+	}
+	return fmt.Sprintf("The machine runs Talos %s, which is newer than the desired version %s. The provider does not downgrade it. %s",
+		running, t.Desired, next)
 }
 
 // KubernetesNotice explains how to update the spec after a manual Kubernetes upgrade of a machine, or is empty.

@@ -38,7 +38,7 @@ func TestVersionRules(t *testing.T) {
 	mixed, upgraded, unknown := withAPIServers(t, newKube, oldKube), withAPIServers(t, newKube, newKube), withAPIServers(t, newKube, "")
 	frozen := withAPIServers(t, oldKube, newKube)
 	frozen.Machines[1].Config.Frozen = true
-	running := func(version string) Talos { return Talos{Running: facts.Of(version), Desired: current, Deferred: true} }
+	running := func(version string) Talos { return Talos{Running: facts.Of(version), Desired: current} }
 	unreachable := []facts.Machine{{Approved: true, LastVersion: older}, {LastVersion: newer}}
 	for name, tc := range map[string]struct{ got, want string }{
 		"KubeletsStart":          {NextKubelets(mixed, ""), oldKube},
@@ -53,16 +53,14 @@ func TestVersionRules(t *testing.T) {
 		"MemberFromNewerMedium":  {ForNewMember(newer, newer, []string{current}), newer},
 		"MemberWithoutPeers":     {ForNewMember(newer, current, []string{""}), newer},
 		"JoinDuringUpgrade":      {KubeletForJoin("", []string{newKube, oldKube}), oldKube},
-		"IsBehind":               {fmt.Sprint(IsBehind(newer, []string{newer, current}), IsBehind(current, nil)), "true false"},
 		"MediumTooOld":           {fmt.Sprint(CheckMedium(older, []string{newKube})), "cannot use Kubernetes " + newKube},
 		"MediumFits":             {fmt.Sprint(CheckMedium(current, []string{oldKube})), "<nil>"},
 		"LastVersionOfMembers":   {fmt.Sprint(Observed(unreachable)), "[" + older + "] []"},
 		"ClusterIsAhead":         {ClusterNotice(mixed, Versions{older, oldKube}), "talos: " + current + " and kubernetes: " + newKube},
 		"ExcludedMachineIsAhead": {ClusterNotice(frozen, Versions{current, oldKube}), ""},
-		"TalosIsAhead":           {running(newer).Notice("pki"), "Set talos: " + newer},
-		"TalosIsUnsupported":     {running("v1.99.0").Notice("pki"), "The provider does not downgrade it. Update the provider"},
-		"TalosIsDeferred":        {running(older).Notice("pki"), "ichor.maesh.dev/deferred-upgrade from Secret pki"},
-		"TalosIsCurrent":         {running(current).Notice("pki"), ""},
+		"TalosIsAhead":           {running(newer).Notice(), "Set talos: " + newer},
+		"TalosIsUnsupported":     {running("v1.99.0").Notice(), "The provider does not downgrade it. Update the provider"},
+		"TalosIsCurrent":         {running(current).Notice(), ""},
 		"KubernetesIsAhead":      {KubernetesNotice("prod", oldKube, []string{oldKube, newKube}), "Set kubernetes: " + newKube},
 		"KubernetesIsNotAhead":   {KubernetesNotice("prod", newKube, []string{oldKube}), ""},
 		"ImagesArePulledOnce": {fmt.Sprint(NeedsImages(configure.Config{}, facts.Node{}, oldKube, "", newKube),

@@ -179,7 +179,6 @@ func (c *comparison) run(ctx context.Context) (err error) {
 	c.times.MissedEnd = c.Cluster.Status.AtProvider.SelfManaged && monitored != c.record.At.Unix()
 	c.result.Config = c.times.Apply(configure.Config{
 		Last: lastChange(c.Machine, c.record), BootID: c.Live.BootID, Underway: c.Locked, HasSnapshotStore: c.Access.KeepsSnapshots(),
-		IsDeferred: c.Machine.Status.AtProvider.ChangesDeferred,
 	})
 	if why := c.missingInput(); why != "" {
 		c.result.Config.Active = facts.Unknown[bool](why)

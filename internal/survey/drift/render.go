@@ -23,7 +23,6 @@ type Access interface {
 	ImageFactory() string
 	Drain() v1alpha1.MachineDrain
 	KeepsSnapshots() bool
-	DefersUpgrade(build string) bool
 }
 
 // A Subject is one machine, with everything that its configuration is rendered from. No method modifies the objects.

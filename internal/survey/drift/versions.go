@@ -7,30 +7,23 @@ import (
 	"slices"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
-	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // talosBuild returns the inexpensive fields of the Talos comparison.
 func (s Subject) talosBuild() upgrade.Talos {
-	defers := s.Access.DefersUpgrade
 	t := upgrade.Talos{
 		Cluster: s.Cluster.GetName(), Running: s.Live.TalosVersion, Desired: s.Cluster.DesiredVersions().Talos,
 		DesiredSchematic: s.installer().SchematicID(),
-		Deferred:         defers(spec.Build(s.Cluster, s.Machine)) || defers(spec.EarlierBuild(s.Cluster, s.Machine)),
 	}
 	if image, known := s.Image.Get(); known {
 		t.Schematic = facts.Of(image.Schematic)
 		if !s.installer().ChangesSchematic(image.Schematic) {
 			t.DesiredSchematic = ""
 		}
-	}
-	if o := s.Machine.Status.AtProvider.Image; o != nil {
-		t.ProtectsSchematic = o.Deferral != ""
 	}
 	return t
 }
@@ -91,7 +84,7 @@ func (c *comparison) compareKubernetes(ctx context.Context) error {
 	desired, kubelet := c.Cluster.DesiredVersions().Kubernetes, machineconfig.KubeletVersion(c.actual.Active)
 	if configure.Verdict(c.result.Config) == configure.InSync {
 		running, _ := machineconfig.KubernetesVersions(c.actual.Active) // The comparison has already parsed this configuration.
-		c.result.VersionNotice = cmp.Or(c.talos.Notice(connect.PKISecretName(c.Cluster.GetName())),
+		c.result.VersionNotice = cmp.Or(c.talos.Notice(),
 			upgrade.KubernetesNotice(c.Cluster.GetName(), desired, running))
 		c.result.KubeletNotice = cmp.Or(c.FailedPull, upgrade.KubeletNotice(c.Facts, kubelet, desired))
 	}

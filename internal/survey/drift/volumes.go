@@ -51,19 +51,7 @@ func (c *comparison) readVolumes(ctx context.Context) error {
 	if verifiesKeys && !c.record.Tried && !c.record.Begun { // The confirmation of a try would skip the verification.
 		config.NeedsReboot = facts.Of(true)
 	}
-	c.awaitUncheckedTry()
 	return nil
-}
-
-// awaitUncheckedTry handles a try of an earlier provider version, whose records have no digest and which did not check key changes. The
-// previous keys are unreadable during such a try, so it is not confirmed on an encrypted machine. After the revert, the change is checked
-// like any other.
-func (c *comparison) awaitUncheckedTry() {
-	_, known := c.actual.OnDisk()
-	encrypted := slices.ContainsFunc(c.result.Config.Volumes, func(v volume.Format) bool { return v.Encrypted })
-	if !known && c.record.Digest == "" && c.times.MayRevert() && encrypted {
-		c.result.Config.AwaitsRevert = true
-	}
 }
 
 // existingVolumes returns the volumes of the desired configuration that the machine has. During a boot, Talos may not have searched for a

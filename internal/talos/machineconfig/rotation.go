@@ -42,9 +42,8 @@ type Rotation struct {
 	Phase RotationPhase `yaml:"phase"`
 	// CA is the certificate and key of the new CA.
 	CA *cryptox509.PEMEncodedCertificateAndKey `yaml:"ca"`
-	// Verified is true if the phase started only after every machine had the previous phase on its disk. Provider versions that checked
-	// only the running configuration did not write this field.
-	Verified bool `yaml:"verified,omitempty"`
+	// Verified is true if the phase started only after every machine had the previous phase on its disk.
+	Verified bool `yaml:"verified"`
 }
 
 // IsUnverified reports whether a machine may still boot with a configuration that does not trust the CA that now issues certificates.
@@ -92,9 +91,6 @@ func (b *Bundle) NewRotation(of CAKind) (*Rotation, error) {
 }
 
 // WithRotation returns a copy of the bundle with the rotation that Marshal encoded. If data is empty, it returns the bundle unchanged.
-//
-// A stored phase that is not verified is read as the previous phase, because the disks may not have that phase yet. Adjacent phases trust
-// each other, so machines that already run the stored phase keep working.
 func (b *Bundle) WithRotation(data []byte) (*Bundle, error) {
 	if len(data) == 0 {
 		return b, nil
@@ -109,9 +105,6 @@ func (b *Bundle) WithRotation(data []byte) (*Bundle, error) {
 	}
 	if err := validateCA(r.CA); err != nil {
 		return nil, fmt.Errorf("cannot use the new CA of the %s API: %w", r.Of, err)
-	}
-	if r.IsUnverified() {
-		r.Phase = map[RotationPhase]RotationPhase{RotationSwap: RotationAccept, RotationDrop: RotationSwap}[r.Phase]
 	}
 	rotating := *b
 	rotating.rotation = r

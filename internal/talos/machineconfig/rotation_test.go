@@ -198,27 +198,6 @@ func TestPhaseOf(t *testing.T) {
 	}
 }
 
-// TestUnverifiedPhases checks how a rotation is read that was stored without the field verified.
-func TestUnverifiedPhases(t *testing.T) {
-	for stored, want := range map[RotationPhase]string{RotationAccept: "Accept", RotationSwap: "Accept", RotationDrop: "Swap, unverified"} {
-		data, err := rotating(t, TalosCA, stored).Rotation().Marshal()
-		if err != nil {
-			t.Fatal(err)
-		}
-		b, err := testBundle(t).WithRotation(bytes.Replace(data, []byte("verified: true\n"), nil, 1))
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := string(b.Rotation().Phase)
-		if b.Rotation().IsUnverified() {
-			got += ", unverified"
-		}
-		if got != want {
-			t.Errorf("stored phase %s is read as %q, want %q", stored, got, want)
-		}
-	}
-}
-
 // TestCrossCertificate verifies a client certificate of the new CA against each CA alone, as the Talos API and the API server do.
 func TestCrossCertificate(t *testing.T) {
 	for _, of := range []CAKind{TalosCA, KubernetesCA} {

@@ -7,28 +7,12 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 
-	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 // upgradeStories follow what is said of a machine that does not get another Talos, or does not come back with it.
 var upgradeStories = []story{
-	{
-		name: "VersionFromFirstRelease", begin: upgradeFromFirstRelease, told: configOf("w-1"), ends: runsTalos("w-1"),
-		ways: []follow{{
-			words: "remove the annotation ichor.maesh.dev/deferred-upgrade from Secret prod-talos-pki",
-			do:    func(w *world, _ string) { w.removePKIAnnotation(v1alpha1.AnnotationDeferredUpgrade) },
-		}},
-	},
-	{
-		name: "PendingAfterProviderUpgrade", told: configOf("w-1"), ends: applied("w-1"),
-		begin: booted("", talos.Image{}, useEarlierStatus, setPatch("{apiVersion: v1alpha1, kind: EnvironmentConfig, variables: {A: b}}")),
-		ways: []follow{{words: "set the annotation ichor.maesh.dev/retry of TalosCluster prod to a new value", do: func(w *world, _ string) {
-			w.expectUntouched("w-1")
-			w.annotateCluster(v1alpha1.AnnotationRetry, "1")
-		}}},
-	},
 	{
 		name:  "InstallerRefuses",
 		begin: upgrading(func(b *box) { b.Rejects = "the installer ended with exit code 2: machine configuration is invalid" }),
@@ -119,66 +103,6 @@ var upgradeStories = []story{
 	},
 }
 
-// upgradeFromFirstRelease starts the provider on a cluster whose Talos version was raised under the first release.
-func upgradeFromFirstRelease(w *world) {
-	w.grown(1, "cp-1", "w-1")
-	w.removePKIAnnotation(v1alpha1.AnnotationEndpoints)
-	w.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.Rollout.AcceptDowntime = true })
-	w.talos("v1.13.10")
-	w.restart()
-	w.wait(12)
-	for _, b := range w.Machines {
-		if b.Boots > 0 || b.Next != "" {
-			w.t.Fatalf("the provider upgrade changed %s:\n%s", b.Name, w.state())
-		}
-	}
-}
-
-// useEarlierStatus gives each machine the status that a provider before v0.1.0 has written.
-func useEarlierStatus(w *world, _ string) {
-	machines := &v1alpha1.TalosMachineList{}
-	w.must(w.List(w.t.Context(), machines))
-	for i := range machines.Items {
-		machines.Items[i].Status.AtProvider.Image = nil
-		w.must(w.Status().Update(w.t.Context(), &machines.Items[i]))
-	}
-}
-
-func TestEarlierRetryKeepsDeferral(t *testing.T) {
-	for name, retry := range map[string]string{"Plain": "1", "TrailingNewline": "1\n", "Blank": " "} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			w := newWorld(t)
-			booted("", talos.Image{}, useEarlierStatus, setPatch("machine: {env: {A: b}}"))(w)
-			w.annotateCluster(v1alpha1.AnnotationRetry, retry)
-			w.expectUntouched("w-1")
-			w.editCluster(func(c *v1alpha1.TalosCluster) { delete(c.Annotations, v1alpha1.AnnotationRetry) })
-			w.expectUntouched("w-1")
-		})
-	}
-}
-
-func TestChangeAfterProviderUpgradeIsNotDeferred(t *testing.T) {
-	w := newWorld(t)
-	w.grown(1, "cp-1", "w-1")
-	useEarlierStatus(w, "")
-	w.wait(2)
-	w.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.Rollout.AcceptDowntime = true })
-	setPatch("machine: {env: {A: b}}")(w, "")
-	boots := w.box("w-1").Boots
-	w.await("w-1 has the change", func(w *world) bool { return w.box("w-1").Boots > boots && applied("w-1")(w) })
-}
-
-func TestNewVersionEndsDeferral(t *testing.T) {
-	w := newWorld(t)
-	upgradeFromFirstRelease(w)
-	if c := w.cluster().GetCondition(v1alpha1.TypeRolledOut); c.Reason != reasons.VersionDiffers {
-		t.Errorf("RolledOut has the reason %s during the deferral, want VersionDiffers", c.Reason)
-	}
-	w.talos("v1.13.11")
-	w.await("w-1 is upgraded", runsTalos("w-1"))
-}
-
 // TestRetryAfterFailedInstaller relies on the fake, which reports a second installation that would overwrite the running image.
 func TestRetryAfterFailedInstaller(t *testing.T) {
 	for name, isLate := range map[string]bool{"EntryUnchanged": false, "EntryChanged": true} {
@@ -235,12 +159,6 @@ func TestRebootMode(t *testing.T) {
 			t.Errorf("mode %q: the machines rebooted with %v, want %v", mode, got, want)
 		}
 	}
-}
-
-func (w *world) removePKIAnnotation(key string) {
-	s := w.pki()
-	delete(s.Annotations, key)
-	w.must(w.Update(w.t.Context(), s))
 }
 
 // patchEtcd gives all control planes an argument of etcd.

@@ -34,24 +34,25 @@ var (
 
 // layout lists the allowed imports of each package in docs/development/architecture.md, so that a new dependency appears in review.
 var layout = map[string]layer{
-	"apis/v1alpha1": {imports: []string{"apis/reasons"}, never: both(noTalosAPI, noReconcile)},
+	"apis/v1alpha1": {never: both(noTalosAPI, noReconcile)},
 
 	"apis/reasons": {never: both(noTalosAPI, noKubernetes)},
 	"internal/decide/configure": {
 		imports: []string{
-			"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/reboot",
-			"internal/decide/rollout", "internal/decide/step", "internal/decide/volume",
+			"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/gate", "internal/decide/guard",
+			"internal/decide/reboot", "internal/decide/rollout", "internal/decide/step", "internal/decide/volume",
 		},
 	},
 	"internal/decide/operation": {
 		imports: []string{
-			"apis/reasons", "internal/compat", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard",
-			"internal/decide/reboot", "internal/decide/rejoin", "internal/decide/step", "internal/decide/volume",
+			"apis/reasons", "internal/compat", "internal/decide/etcd", "internal/decide/facts", "internal/decide/gate",
+			"internal/decide/guard", "internal/decide/reboot", "internal/decide/rejoin", "internal/decide/step", "internal/decide/volume",
 		},
 	},
 	"internal/decide/rollout": {
 		imports: []string{
-			"apis/reasons", "internal/compat", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/step",
+			"apis/reasons", "internal/compat", "internal/decide/etcd", "internal/decide/facts", "internal/decide/gate",
+			"internal/decide/guard", "internal/decide/step",
 		},
 	},
 	"internal/decide/rotation": {
@@ -64,12 +65,21 @@ var layout = map[string]layer{
 	"internal/decide/installer": {imports: []string{"internal/compat"}},
 	"internal/test/fakevolumes": {},
 	"internal/decide/etcd":      {imports: []string{"internal/decide/facts"}},
-	"internal/decide/guard":     {imports: []string{"apis/reasons", "internal/decide/etcd", "internal/decide/facts"}},
+	"internal/decide/gate":      {imports: []string{"apis/reasons", "internal/decide/facts"}},
+	"internal/migrate": {imports: []string{
+		"apis/reasons", "apis/v1alpha1", "internal/connect", "internal/decide/configure", "internal/kube/optimistic",
+		"internal/talos/machineconfig",
+	}},
+	"internal/decide/guard": {imports: []string{
+		"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/gate",
+	}},
 	"internal/decide/reboot": {
 		imports: []string{"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/step"},
 	},
 	"internal/decide/step": {
-		imports: []string{"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard"},
+		imports: []string{
+			"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/gate", "internal/decide/guard",
+		},
 	},
 	"internal/decide/facts":         {},
 	"internal/decide/approval":      {},
@@ -117,7 +127,7 @@ var layout = map[string]layer{
 
 	"internal/survey": {
 		imports: []string{
-			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/connect", "internal/decide/facts",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/connect", "internal/decide/facts",
 			"internal/decide/identity", "internal/decide/installer", "internal/decide/machinepolicy", "internal/decide/rotation",
 			"internal/decide/upgrade", "internal/decide/volume", "internal/eviction", "internal/identify", "internal/imagefactory",
 			"internal/kube/consistent", "internal/quota", "internal/spec", "internal/talos", "internal/talos/address",
@@ -164,9 +174,8 @@ var layout = map[string]layer{
 	"internal/compat":   {never: both(noKubernetes, both(noTalosAPI, noGRPC))},
 	"internal/spec": {
 		imports: []string{
-			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/decide/installer", "internal/decide/rules",
-			"internal/decide/step", "internal/imagefactory", "internal/sandbox", "internal/schedule", "internal/talos/address",
-			"internal/talos/machineconfig",
+			"apis/v1alpha1", "internal/compat", "internal/decide/installer", "internal/decide/rules", "internal/decide/step",
+			"internal/imagefactory", "internal/sandbox", "internal/schedule", "internal/talos/address", "internal/talos/machineconfig",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -221,8 +230,8 @@ var layout = map[string]layer{
 			"internal/decide/facts", "internal/decide/guard", "internal/decide/operation", "internal/decide/rejoin",
 			"internal/decide/restore", "internal/decide/rotation", "internal/decide/step", "internal/decide/volume", "internal/disruption",
 			"internal/eviction", "internal/kube/clusterlock", "internal/kube/conditions", "internal/kube/optimistic",
-			"internal/kube/ratelimit", "internal/kube/requeue", "internal/kube/shard", "internal/snapshotstore", "internal/spec",
-			"internal/survey", "internal/talos", "internal/talos/machineconfig",
+			"internal/kube/ratelimit", "internal/kube/requeue", "internal/kube/shard", "internal/migrate", "internal/snapshotstore",
+			"internal/spec", "internal/survey", "internal/talos", "internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
@@ -252,8 +261,8 @@ var layout = map[string]layer{
 			"internal/decide/facts", "internal/decide/guard", "internal/decide/install", "internal/decide/restore",
 			"internal/decide/rollout", "internal/decide/step", "internal/decide/upgrade", "internal/disruption",
 			"internal/kube/clusterlock", "internal/kube/conditions", "internal/kube/optimistic", "internal/kube/ratelimit",
-			"internal/kube/requeue", "internal/kube/shard", "internal/metrics", "internal/snapshotstore", "internal/spec",
-			"internal/survey", "internal/talos/machineconfig",
+			"internal/kube/requeue", "internal/kube/shard", "internal/metrics", "internal/migrate", "internal/snapshotstore",
+			"internal/spec", "internal/survey", "internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
@@ -263,20 +272,19 @@ var layout = map[string]layer{
 			"internal/controller/talosmachine/status", "internal/controller/talosmachine/watch", "internal/controller/wiring",
 			"internal/decide/configure", "internal/decide/facts", "internal/decide/guard", "internal/decide/identity",
 			"internal/decide/install", "internal/decide/machinepolicy", "internal/decide/rejoin", "internal/decide/removal",
-			"internal/decide/rollout", "internal/decide/step", "internal/decide/upgrade", "internal/decide/volume", "internal/disruption",
-			"internal/eviction", "internal/identify", "internal/imagefactory", "internal/kube/clusterlock", "internal/kube/conditions",
-			"internal/kube/optimistic", "internal/kube/requeue", "internal/kube/shard", "internal/metrics", "internal/spec",
-			"internal/survey", "internal/survey/drift", "internal/talos", "internal/talos/machineconfig",
+			"internal/decide/rollout", "internal/decide/step", "internal/decide/upgrade", "internal/disruption", "internal/eviction",
+			"internal/identify", "internal/imagefactory", "internal/kube/clusterlock", "internal/kube/conditions",
+			"internal/kube/optimistic", "internal/kube/requeue", "internal/kube/shard", "internal/metrics", "internal/migrate",
+			"internal/spec", "internal/survey", "internal/survey/drift", "internal/talos", "internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
 	"internal/controller/talosmachine/status": {
 		imports: []string{
-			"apis/reasons", "apis/v1alpha1", "internal/decide/configure", "internal/decide/deleteguard", "internal/decide/etcd",
-			"internal/decide/facts", "internal/decide/guard", "internal/decide/install", "internal/decide/rejoin",
-			"internal/decide/removal", "internal/decide/step", "internal/decide/upgrade", "internal/decide/volume", "internal/identify",
-			"internal/imagefactory", "internal/kube/conditions", "internal/spec", "internal/survey", "internal/survey/drift",
-			"internal/talos",
+			"apis/reasons", "apis/v1alpha1", "internal/decide/deleteguard", "internal/decide/etcd", "internal/decide/facts",
+			"internal/decide/guard", "internal/decide/install", "internal/decide/rejoin", "internal/decide/removal",
+			"internal/decide/step", "internal/decide/upgrade", "internal/decide/volume", "internal/identify", "internal/imagefactory",
+			"internal/kube/conditions", "internal/survey", "internal/survey/drift", "internal/talos",
 		},
 	},
 	"internal/controller/talosmachine/watch": {
@@ -289,8 +297,8 @@ var layout = map[string]layer{
 	"internal/controller/wiring": {
 		imports: []string{
 			"apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/idle", "internal/disruption",
-			"internal/kube/ratelimit", "internal/kube/requeue", "internal/kube/shard", "internal/snapshotstore", "internal/survey",
-			"internal/talos", "internal/talos/machineconfig",
+			"internal/kube/ratelimit", "internal/kube/requeue", "internal/kube/shard", "internal/migrate", "internal/snapshotstore",
+			"internal/survey", "internal/talos", "internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
@@ -299,10 +307,9 @@ var layout = map[string]layer{
 	"internal/kube/optimistic": {never: noTalosAPI},
 	"internal/survey/drift": {
 		imports: []string{
-			"apis/reasons", "apis/v1alpha1", "internal/connect", "internal/decide/configure", "internal/decide/facts",
-			"internal/decide/installer", "internal/decide/link", "internal/decide/rules", "internal/decide/step", "internal/decide/upgrade",
-			"internal/decide/volume", "internal/eviction", "internal/spec", "internal/survey", "internal/talos", "internal/talos/address",
-			"internal/talos/machineconfig",
+			"apis/v1alpha1", "internal/decide/configure", "internal/decide/facts", "internal/decide/installer", "internal/decide/link",
+			"internal/decide/rules", "internal/decide/step", "internal/decide/upgrade", "internal/decide/volume", "internal/eviction",
+			"internal/spec", "internal/survey", "internal/talos", "internal/talos/address", "internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
@@ -409,19 +416,9 @@ var layout = map[string]layer{
 
 	"cmd/lab": {
 		imports: []string{
-			"internal/test/bench",
-			"internal/flags",
-			"internal/test/lab",
-			"internal/test/lab/crashsweep",
-			"internal/test/lab/demo",
-			"internal/test/lab/e2e",
-			"internal/test/lab/e2etalos",
-			"internal/test/lab/guest",
-			"internal/test/lab/limits",
-			"internal/test/slow",
-			"internal/test/lab/soak",
-			"internal/test/lab/talosimage",
-			"internal/test/lab/tools",
+			"internal/flags", "internal/test/bench", "internal/test/lab", "internal/test/lab/crashsweep", "internal/test/lab/demo",
+			"internal/test/lab/e2e", "internal/test/lab/e2etalos", "internal/test/lab/guest", "internal/test/lab/limits",
+			"internal/test/lab/soak", "internal/test/lab/talosimage", "internal/test/lab/tools",
 		},
 		never: noTalosAPI,
 	},

@@ -91,7 +91,7 @@ func rewriteRecord(key string, stored metav1.ObjectMeta) (metav1.Object, error) 
 	switch key {
 	case v1alpha1.AnnotationVolumeKeys:
 		return machine, machine.SetKeyRecord((&v1alpha1.TalosMachine{ObjectMeta: stored}).KeyRecord())
-	case v1alpha1.AnnotationLastSnapshot:
+	case v1alpha1.AnnotationSnapshot:
 		s, err := (&v1alpha1.TalosCluster{ObjectMeta: stored}).LastSnapshot()
 		if err != nil {
 			return nil, err

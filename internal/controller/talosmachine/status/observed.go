@@ -28,7 +28,7 @@ func SetLive(mg *v1alpha1.TalosMachine, c *v1alpha1.TalosCluster, o survey.Obser
 		MarkReachable(mg, o.Live.Mode) // The UUID in the status would attribute the other machine's boot ID and version to this machine.
 		return
 	}
-	setImage(mg, c, o)
+	setImage(mg, o)
 	setEarlierVersion(at, o.Live)
 	if r, err := mg.ChangeRecord(); err == nil && upgrade.ReplacedBootEntry(r.TalosVersion(), drift.InstallationOf(r), o.Live) {
 		at.EarlierTalosVersion = ""

@@ -69,5 +69,5 @@ func MarkStateUnknown(mg *v1alpha1.TalosMachine, reason xpv2.ConditionReason, me
 func MarkUnconfigured(mg *v1alpha1.TalosMachine) {
 	SetCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.NotApplied, "The machine is in maintenance mode and has no "+
 		"configuration")
-	mg.Status.AtProvider.Config, mg.Status.AtProvider.ChangesDeferred = v1alpha1.MachineConfigObservation{}, false
+	mg.Status.AtProvider.Config = v1alpha1.MachineConfigObservation{}
 }

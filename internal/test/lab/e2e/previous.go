@@ -21,7 +21,7 @@ import (
 )
 
 // The release that the upgrade parts start with.
-const previousCommit, previousVersion = "e0aac477", "v0.0.3"
+const previousCommit, previousVersion = "90582b77", "v0.0.9"
 
 // faultResetLocked makes a machine accept a reset without starting it, which keeps its removal in progress.
 const faultResetLocked = "reset-locked"
@@ -61,8 +61,8 @@ func (e *E2E) runUpgrade(ctx context.Context) error {
 		{Name: "a replaced control plane has left etcd, and its reset does not start", Run: u.startReplacement},
 		{Name: "the commands in the manual upgrade all three packages", Run: u.upgradePackages},
 		{Name: "the removal finishes", Run: u.finishRemoval},
-		{Name: "the pending change is stopped, and no remaining machine has changed", Run: u.checkStopped},
-		{Name: "the retry annotation applies the change to the worker alone", Run: u.resume},
+		{Name: "no remaining machine has changed", Run: u.checkRemaining},
+		{Name: "without its hold, the worker alone gets the change", Run: u.resume},
 		{Name: "deleting the annotated claim tears down the cluster", Run: e.deleteAllowed},
 	}, e.out)
 }
@@ -109,14 +109,12 @@ func (u *releaseUpgrade) upgradePackages(ctx context.Context) error {
 	if err := u.installFrom(ctx, u.lab.Root(), version, upgradeHeading); err != nil {
 		return err
 	}
-	return u.await(ctx, "the new provider has observed every machine", func(ctx context.Context) error {
-		machines, err := u.machines(ctx)
-		for i := range machines {
-			if m := &machines[i]; m.GetDeletionTimestamp() == nil && m.Status.AtProvider.Image == nil {
-				return fmt.Errorf("%s has the status of the previous release", m.GetName())
-			}
+	return u.await(ctx, "the new provider has migrated the cluster", func(ctx context.Context) error {
+		c := &v1alpha1.TalosCluster{}
+		if err := u.object(ctx, u.cluster, c); err != nil || c.GetAnnotations()[v1alpha1.AnnotationFormat] == "" || c.UpgradeHold() != "" {
+			return errors.Join(fmt.Errorf("it has the annotations %v", c.GetAnnotations()), err)
 		}
-		return err
+		return nil
 	})
 }
 
@@ -262,18 +260,9 @@ func (u *releaseUpgrade) checkUnchanged(ctx context.Context) error {
 	return err
 }
 
-func (u *releaseUpgrade) checkStopped(ctx context.Context) error {
+func (u *releaseUpgrade) checkRemaining(ctx context.Context) error {
 	removal := probe.Removal{Before: u.removed, ControlPlane: true}
-	if err := errors.Join(removal.Left(ctx, u.lab.Fleet), u.kubectlAll(ctx, "annotate talosmachine "+heldWorker+" "+hold+"-")); err != nil {
-		return err
-	}
-	err := u.await(ctx, "the claim names the next step", func(ctx context.Context) error {
-		c, err := u.topology(ctx, topology.KindClaim, claimName)
-		if err != nil {
-			return err
-		}
-		return wants(c, topology.TypeMachinesUpToDate, corev1.ConditionFalse, topology.ReasonUpdateFailed, v1alpha1.AnnotationRetry)
-	})
+	err := errors.Join(removal.Left(ctx, u.lab.Fleet), u.awaitConfigReason(ctx, heldWorker, reasons.Held))
 	for _, name := range []string{"cp-1", "cp-3", "cp-4"} {
 		err = errors.Join(err, u.awaitConfigReason(ctx, claimName+"-"+name, reasons.InSync))
 	}
@@ -281,7 +270,7 @@ func (u *releaseUpgrade) checkStopped(ctx context.Context) error {
 }
 
 func (u *releaseUpgrade) resume(ctx context.Context) error {
-	if err := errors.Join(u.kubectlAll(ctx, "annotate taloscluster "+claimName+" "+v1alpha1.AnnotationRetry+"=1"), u.forget(ctx)); err != nil {
+	if err := errors.Join(u.kubectlAll(ctx, "annotate talosmachine "+heldWorker+" "+hold+"-"), u.forget(ctx)); err != nil {
 		return err
 	}
 	calls, err := u.lab.Fleet.Changes(ctx, "", u.lastCall)

@@ -1,0 +1,87 @@
+// Package gate lists everything that stops work on a whole cluster, such as a pause or a closed window. It must never depend on the
+// state of a machine.
+package gate
+
+import (
+	"fmt"
+
+	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+)
+
+// Work is a set of properties by which a gate selects the work that it stops.
+type Work uint
+
+// Properties of work.
+const (
+	// Change is the start of a configuration change or an upgrade on a machine.
+	Change Work = 1 << iota
+	// ChangeInService is a Change of a machine whose Node has taken workloads.
+	ChangeInService
+	// VersionChange is a Change that moves the machine to the desired versions, and TalosUpgrade is one that installs Talos.
+	VersionChange
+	TalosUpgrade
+	// Send is a call that sends a change to a machine, even if that change is in progress.
+	Send
+	// Disruption is the start of a removal, a reinstall or an operation on a machine.
+	Disruption
+	// DisruptionInService is a Disruption of a working machine.
+	DisruptionInService
+	// Recovery is the start of a rollback, an etcd restore or a CA rotation.
+	Recovery
+)
+
+// A gate stops some work on a cluster while it has a cause.
+type gate struct {
+	stops  Work
+	reason reasons.Reason
+	// cause returns the details of the cause, or an empty string if the gate is open.
+	cause func(facts.RolloutPolicy) string
+	// message is a format for the cluster name, the cause and the machine name.
+	message string
+}
+
+// gates lists everything that stops work on a whole cluster. The first closed gate is reported.
+var gates = []gate{
+	{
+		Change | Send, reasons.RolloutStopped, func(p facts.RolloutPolicy) string { return p.UpgradeHold },
+		"The rollout is stopped, because an earlier provider version treated the machines differently: %[2]s. " +
+			"Review status.atProvider.config and status.atProvider.schematic of each TalosMachine. To continue, set the annotation " +
+			"ichor.maesh.dev/retry of TalosCluster %[1]s to a new value",
+	},
+	{
+		Change | Disruption, reasons.RolloutPaused, func(p facts.RolloutPolicy) string { return p.Paused },
+		"TalosCluster %[1]s is paused: %[2]s. Resumes automatically when spec.forProvider.rollout.paused is removed",
+	},
+	{
+		Change | Disruption | Recovery, reasons.RolloutPaused, func(p facts.RolloutPolicy) string { return p.Suspended },
+		"%[2]s is paused, so no new disruption starts. Remove its crossplane.io/paused annotation",
+	},
+	{
+		ChangeInService, reasons.OutsideWindow, func(p facts.RolloutPolicy) string { return p.WindowClosed },
+		"Changes start only within spec.forProvider.rollout.windows of TalosCluster %[1]s. %[2]s. Resumes automatically when a window opens",
+	},
+	{
+		ChangeInService, reasons.CheckUnmet, func(p facts.RolloutPolicy) string { return p.UnmetCheck },
+		"Changes start only when spec.forProvider.rollout.checks of TalosCluster %[1]s pass: %[2]s. Resumes automatically when the checks pass",
+	},
+	{
+		DisruptionInService, reasons.CheckUnmet, func(p facts.RolloutPolicy) string { return p.UnmetCheck },
+		"%[3]s is not disrupted while a check in spec.forProvider.rollout.checks of TalosCluster %[1]s fails: %[2]s. Resumes " +
+			"automatically when the check passes. To proceed without it, remove the check",
+	},
+	{VersionChange, reasons.CheckUnmet, func(p facts.RolloutPolicy) string { return p.Blocked }, preflightMessage},
+	{TalosUpgrade, reasons.CheckUnmet, func(p facts.RolloutPolicy) string { return p.TalosBlocked }, preflightMessage},
+}
+
+const preflightMessage = "The upgrade of TalosCluster %[1]s is blocked by a preflight check: %[2]s. Resumes automatically when the check passes"
+
+// Closed returns the reason and the message of the first closed gate that stops the work. Both are empty if there is none.
+func Closed(f facts.Cluster, machine string, w Work) (reasons.Reason, string) {
+	for _, g := range gates {
+		if cause := g.cause(f.Rollout); cause != "" && g.stops&w != 0 {
+			return g.reason, fmt.Sprintf(g.message, f.Name, cause, machine)
+		}
+	}
+	return "", ""
+}
