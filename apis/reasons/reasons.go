@@ -146,10 +146,8 @@ const (
 	AwaitingReplacement = "AwaitingReplacement"
 	// RolloutPaused means that spec.forProvider.rollout.paused of the TalosCluster blocks all disruptions. It is also a reason of Removal.
 	RolloutPaused = "RolloutPaused"
-	// RolloutStopped means that the change waits until the TalosCluster gets a new retry annotation. One cause is a change that was pending
-	// after a provider upgrade; a new Talos version also starts that change. Another is the first change of the schematic after that upgrade.
-	// The third is the removal of a machine before it became healthy with the change; a spec change also resumes that rollout.
-	// RolloutStopped is also a reason of RolledOut.
+	// RolloutStopped means that the change waits for a confirmation on the TalosCluster. The cause is a provider upgrade, resources that are
+	// older than the machines, or the removal of a machine before it became healthy with the change. It is also a reason of RolledOut.
 	RolloutStopped = "RolloutStopped"
 	// OutsideWindow means that the change waits for the next window in spec.forProvider.rollout.windows.
 	OutsideWindow = "OutsideWindow"

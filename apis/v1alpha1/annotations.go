@@ -96,6 +96,13 @@ const (
 	// The reason `PKINotSaved` ends when it matches the Secret.
 	AnnotationSavedPKI = Group + "/saved-pki"
 
+	// AnnotationCheckpoint on a TalosCluster records when the requested work has last changed. The control planes store the same time.
+	AnnotationCheckpoint = Group + "/checkpoint"
+
+	// AnnotationAcceptCheckpoint on a TalosCluster lets work continue although its resources are older than the machines. The value must be
+	// that of status.atProvider.rollout.newerCheckpoint.
+	AnnotationAcceptCheckpoint = Group + "/accept-checkpoint"
+
 	// AnnotationFormat on a TalosCluster is the version of the format in which the provider stores its data about that cluster.
 	AnnotationFormat = Group + "/format"
 

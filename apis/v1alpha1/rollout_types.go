@@ -138,6 +138,10 @@ type RolloutWindow struct {
 
 // RolloutObservation is the progress of applying the spec of a cluster to its machines.
 type RolloutObservation struct {
+	// NewerCheckpoint is set while all work is stopped, because the resources of the cluster are older than its machines. To continue, copy it
+	// to the annotation ichor.maesh.dev/accept-checkpoint.
+	// +optional
+	NewerCheckpoint string `json:"newerCheckpoint,omitempty"`
 	// Machines is the number of machines that the rollout applies to.
 	Machines int `json:"machines"`
 	// Updated is the number of machines that run the desired configuration and versions.

@@ -61,6 +61,7 @@ type Session interface {
 	Recoverer
 	Bootstrapper
 	ManifestSource
+	CheckpointWriter
 	Close()
 }
 

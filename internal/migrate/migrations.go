@@ -47,7 +47,7 @@ func holdChanges(ctx context.Context, s *stored) error {
 	if cause == "" {
 		return nil
 	}
-	if own := s.cluster.GetAnnotations(); own[v1alpha1.AnnotationUpgradeHold] == "" {
+	if own := s.cluster.GetAnnotations(); s.cluster.UpgradeHold() == "" {
 		hold := map[string]string{v1alpha1.AnnotationUpgradeHold: cause + "\n" + own[v1alpha1.AnnotationRetry]}
 		if err := optimistic.Annotate(ctx, s.Kube, s.cluster, hold); err != nil {
 			return err

@@ -225,5 +225,6 @@ func (c *Cache) buildEntry(
 	if a == nil || !a.isFresh(now, idleTTL) || !a.isFor(queried) {
 		a = queryCluster(ctx, access, o.cluster, queried, nodeSource{c.nodes(cluster), &c.surveyor.nodeLists}, now)
 	}
-	return newCacheEntry(now, a.facts(ctx, o), a, access), nil
+	f, err := c.surveyor.withHold(ctx, cluster, a.facts(ctx, o))
+	return newCacheEntry(now, f, a, access), err
 }

@@ -195,6 +195,7 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 			f.LastSnapshot = last.TakenAt.Time
 		}
 		f.FailedChanges = o.failed
+		f.Checkpoint, f.AcceptedCheckpoint = checkpointOf(o.cluster)
 		f.Generation, f.Revision = o.cluster.GetGeneration(), spec.Revision(o.cluster)
 		f.DesiredCount = facts.Of(o.cluster.Spec.ForProvider.ControlPlane.Count)
 		f.Teardown, f.SelfManaged = o.cluster.TearingDown(), o.cluster.Status.AtProvider.SelfManaged
@@ -280,6 +281,7 @@ func SpecFacts(m *v1alpha1.TalosMachine) facts.Machine {
 // and must not be treated as absent.
 func factsOf(m *v1alpha1.TalosMachine) (facts.Machine, error) {
 	f := facts.Machine{
+		Generation:  m.GetGeneration(),
 		Deleting:    m.GetDeletionTimestamp() != nil,
 		Untouched:   isUntouched(m),
 		LastVersion: m.Status.AtProvider.TalosVersion,

@@ -38,6 +38,7 @@ type Machine interface {
 	Status(ctx context.Context) (talos.Status, error)
 	Version(ctx context.Context) (string, error)
 	BootID(ctx context.Context) (string, error)
+	Checkpoint(ctx context.Context) (int64, error)
 	BootTime(ctx context.Context) (time.Time, error)
 	Nodename(ctx context.Context) (string, error)
 	Config(ctx context.Context) (talos.Config, error)
@@ -187,7 +188,7 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	f := o.facts(facts.Survey)
 	f.Rollout.Blocked, f.Rollout.TalosBlocked = o.preflight(ctx, access, f, nodes.all(), target)
 	f.Etcd = etcd
-	return f, nil
+	return s.withHold(ctx, o.name, f)
 }
 
 // machinesToQuery returns the machines that a decision about the target depends on: the target and the control plane nodes. Unless the

@@ -99,6 +99,7 @@ func TestReachableCluster(t *testing.T) {
 				Nodename:      facts.Of(fmt.Sprintf("k-%d", i+1)),
 				EtcdService:   facts.Of("Running"),
 				EtcdLastEvent: "Started task etcd",
+				Checkpoint:    facts.Of[int64](0),
 				Member:        facts.Of(facts.MemberID(i + 1)),
 			}),
 			Node: facts.Of(n), Volumes: facts.Of[[]facts.Volume](nil), LocalVolumes: facts.NotQueried[[]facts.LocalVolume](),

@@ -1023,6 +1023,11 @@ spec:
                         description: Machines is the number of machines that the rollout
                           applies to.
                         type: integer
+                      newerCheckpoint:
+                        description: |-
+                          NewerCheckpoint is set while all work is stopped, because the resources of the cluster are older than its machines. To continue, copy it
+                          to the annotation ichor.maesh.dev/accept-checkpoint.
+                        type: string
                       progress:
                         description: Progress is updated/machines, such as 3/6.
                         type: string

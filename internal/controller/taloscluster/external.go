@@ -110,6 +110,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	}
 	r := rolloutOf(f, c, lock)
 	c.Status.AtProvider.Rollout = r.observation(c, e.clock.Now())
+	c.Status.AtProvider.Rollout.NewerCheckpoint = f.Rollout.RestoreHold
 	r.recordMetrics(c)
 	e.setConditions(c, transitioningCondition(approved), etcdHealthyCondition(h), r.condition(), ready)
 	e.requestManifests(c, r)
@@ -172,6 +173,9 @@ func (e *external) nextTask(
 		if t != nil {
 			return t, nil
 		}
+	}
+	if t, err := e.checkpointTask(ctx, c, f); t != nil || err != nil {
+		return t, err
 	}
 	return e.pkiErrorTask(ctx, c, p), nil
 }

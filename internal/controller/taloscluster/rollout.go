@@ -15,6 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/gate"
 	"github.com/maesh/provider-ichor/internal/decide/rollout"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
@@ -52,7 +53,11 @@ func progressOf(f facts.Cluster, c *v1alpha1.TalosCluster, lock *clusterlock.Inf
 			holders = append(holders, facts.MachineID(held.Holder.UID))
 		}
 	}
-	return rollout.ProgressOf(f, c.GetGeneration(), c.DesiredVersions().Kubernetes, holders...)
+	p := rollout.ProgressOf(f, c.GetGeneration(), c.DesiredVersions().Kubernetes, holders...)
+	if _, hold := gate.Closed(f, "", gate.Send); hold != "" { // A hold is reported even if no change is pending.
+		p.Stopped = hold
+	}
+	return p
 }
 
 // recentChanges lists the three most recently changed machines, with the duration of each change.

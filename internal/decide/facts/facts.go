@@ -74,6 +74,10 @@ type Cluster struct {
 	// Revision identifies the fields of the TalosCluster that determine the configuration of its machines.
 	Revision string
 
+	// Checkpoint is the record on the TalosCluster. AcceptedCheckpoint is the checkpoint of the machines that a user has accepted.
+	Checkpoint         Checkpoint
+	AcceptedCheckpoint int64
+
 	// Rollout controls when machines may be disrupted, and how many at a time.
 	Rollout RolloutPolicy
 
@@ -85,6 +89,16 @@ type Cluster struct {
 
 	// Etcd is the state that the etcd members report.
 	Etcd Etcd
+}
+
+// A Checkpoint marks a change of the requested work.
+type Checkpoint struct {
+	// At is a Unix time, or zero before the first change.
+	At int64 `json:"at"`
+	// Inputs identifies the requested work. It is empty if there is no record.
+	Inputs string `json:"inputs"`
+	// HasPredecessor is true if a control plane had an earlier checkpoint.
+	HasPredecessor bool `json:"hasPredecessor,omitempty"`
 }
 
 // A FailedChange is a change that was applied to a machine and did not pass its health checks before the machine was removed.
@@ -104,6 +118,8 @@ type Origin struct {
 
 // A RolloutPolicy specifies when the machines of a cluster may be disrupted, and how many at a time. Package gate evaluates its strings.
 type RolloutPolicy struct {
+	// RestoreHold is the checkpoint of the machines that a user must accept, or empty. CheckpointUnknown is why it cannot be read.
+	RestoreHold, CheckpointUnknown string
 	// UpgradeHold is why a migration of the stored data has stopped all changes, or empty.
 	UpgradeHold string
 	// Paused is the reason why no disruption may start, or empty.
@@ -134,6 +150,8 @@ type Machine struct {
 	ID   MachineID
 	Name string
 	Role Role
+	// Generation is that of the TalosMachine.
+	Generation int64
 
 	// Address is the Talos API address in the spec. MaintenanceAddress is the address in maintenance mode, or empty if it is the same.
 	Address, MaintenanceAddress string
@@ -386,6 +404,8 @@ type Live struct {
 	EtcdLastEvent string
 	// InstallError is the error that keeps Talos 1.14 or later from installing, or empty. It is only displayed.
 	InstallError string
+	// Checkpoint is read from control planes only. It is zero if the machine has none, and negative if its META key has other data.
+	Checkpoint Known[int64]
 	// Member is the member ID that the etcd on this machine reports. It is unknown if that etcd does not respond.
 	Member Known[MemberID]
 }

@@ -29,6 +29,8 @@ const (
 	DisruptionInService
 	// Recovery is the start of a rollback, an etcd restore or a CA rotation.
 	Recovery
+	// Step is any step of any workflow, even after its point of no return.
+	Step
 )
 
 // A gate stops some work on a cluster while it has a cause.
@@ -43,6 +45,12 @@ type gate struct {
 
 // gates lists everything that stops work on a whole cluster. The first closed gate is reported.
 var gates = []gate{
+	{
+		^Work(0), reasons.RolloutStopped, func(p facts.RolloutPolicy) string { return p.RestoreHold },
+		"All work is stopped, because the resources of TalosCluster %[1]s are older than its machines, as after a restore. Apply the " +
+			"current manifests, and delete operations that must not run again. Then review ichorctl status, and set the annotation " +
+			"ichor.maesh.dev/accept-checkpoint of the TalosCluster to %[2]s",
+	},
 	{
 		Change | Send, reasons.RolloutStopped, func(p facts.RolloutPolicy) string { return p.UpgradeHold },
 		"The rollout is stopped, because an earlier provider version treated the machines differently: %[2]s. " +
@@ -69,6 +77,10 @@ var gates = []gate{
 		DisruptionInService, reasons.CheckUnmet, func(p facts.RolloutPolicy) string { return p.UnmetCheck },
 		"%[3]s is not disrupted while a check in spec.forProvider.rollout.checks of TalosCluster %[1]s fails: %[2]s. Resumes " +
 			"automatically when the check passes. To proceed without it, remove the check",
+	},
+	{
+		ChangeInService | DisruptionInService, reasons.CheckUnmet, func(p facts.RolloutPolicy) string { return p.CheckpointUnknown },
+		"The resources of TalosCluster %[1]s may be outdated: %[2]s. Resumes automatically when a control plane is reachable",
 	},
 	{VersionChange, reasons.CheckUnmet, func(p facts.RolloutPolicy) string { return p.Blocked }, preflightMessage},
 	{TalosUpgrade, reasons.CheckUnmet, func(p facts.RolloutPolicy) string { return p.TalosBlocked }, preflightMessage},

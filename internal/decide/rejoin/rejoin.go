@@ -19,6 +19,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/gate"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/volume"
@@ -37,6 +38,9 @@ func Next(f facts.Cluster, t facts.MachineID) step.Decision {
 	}
 	if refusal := guard.Identity(f, t); refusal != nil {
 		return refuse(refusal)
+	}
+	if reason, message := gate.Closed(f, m.Name, gate.Step); reason != "" { // A first configuration does not pass through the runner.
+		return step.Wait{Reason: reason, Message: message, Lock: step.ReleaseLock}
 	}
 	l := newCandidate(f, m)
 	lost, unknown := l.wasMember()

@@ -17,7 +17,7 @@ type Progress struct {
 	Changing, Failed []string
 	// Failure describes the change that the first of Failed has reverted.
 	Failure string
-	// Stopped explains that a removed machine failed with the pending change, or is empty.
+	// Stopped explains why the pending change waits for a confirmation, or is empty.
 	Stopped string
 	// Waits explains why no change starts, or is empty.
 	Waits string

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/gate"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 )
 
@@ -11,14 +12,17 @@ import (
 // cluster at the end of a removal or of a rotation phase.
 var unrestricted = []Step{Uncordon, Release, Rotate}
 
-// EnforcePolicy replaces a step with a refusal if the TalosMachine does not grant the access that the workflow needs. The runner applies
-// it to the decisions of every workflow.
+// EnforcePolicy replaces a step if a gate stops all steps, or if the TalosMachine does not grant the access that the workflow needs. The
+// runner applies it to the decisions of every workflow.
 func EnforcePolicy(f facts.Cluster, d Decision, access facts.Access) Decision {
 	a, isStep := d.(Act)
 	if !isStep || slices.Contains(unrestricted, a.Step) {
 		return d
 	}
 	m, _ := f.Machine(a.Machine)
+	if wait := NewTarget(f, m).WaitAtGate(gate.Step); wait != nil {
+		return NewTarget(f, m).SetLockAction(wait, m.Record != nil || m.Config.Unverified, false)
+	}
 	refusal := guard.Policy(m, access)
 	if refusal == nil && (a.Step == RemoveMember || a.Step == RemoveLostMember) {
 		refusal = guard.Peer(f, m.ID)

@@ -44,7 +44,7 @@ var all = [][]story{
 	approvalStories, operationStories, restoreStories, rotationStories, policyStories, recoveryStories, evictionStories,
 	rollbackStories, limitStories, hardwareStories, factoryStories, disposableStories, classStories, vmStories, classAdmissionStories,
 	replacementStories, failedChangeStories, volumeStories, imageStories, installedStories, selfManagedStories, settingStories,
-	migrationStories, backupStories, localVolumeStories, healthStories, operatorStories,
+	migrationStories, outdatedStories, backupStories, localVolumeStories, healthStories, operatorStories,
 }
 
 func TestMain(m *testing.M) {

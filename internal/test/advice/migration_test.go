@@ -1,10 +1,14 @@
 package advice
 
 import (
+	"bytes"
+	"slices"
+	"strings"
 	"testing"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/migrate"
@@ -83,4 +87,88 @@ func TestUpgradeFromLatestReleaseNeedsNoStep(t *testing.T) {
 	w := newWorld(t)
 	upgradeProvider(func(*world) {})(w)
 	w.await("the pending change is rolled out", hasRebootedWorker)
+}
+
+// restoreAfter saves the resources, lets time pass, and then restores them. No machine may be disrupted afterwards.
+func restoreAfter(before, later func(*world)) func(*world) {
+	return func(w *world) {
+		composing(1, unchanged, "cp-1")(w)
+		before(w)
+		w.wait(6)
+		topology, saved := w.topology.Spec.DeepCopy(), []client.Object{w.cluster(), w.machine(cluster + "-cp-1"), w.machine(poolWorker)}
+		later(w)
+		w.wait(6)
+		for _, o := range saved {
+			current, _ := o.DeepCopyObject().(client.Object)
+			w.must(w.Get(w.t.Context(), client.ObjectKeyFromObject(o), current))
+			o.SetResourceVersion(current.GetResourceVersion())
+			w.restored(o)
+		}
+		w.topology.Spec, w.Writes = *topology, nil
+		w.restart()
+		if w.expectUntouched("w-1"); slices.ContainsFunc(w.Writes, func(write string) bool { return strings.HasPrefix(write, "w-1: ") }) {
+			w.t.Errorf("a machine has received a call: %q", w.Writes)
+		}
+	}
+}
+
+func setWorkerEnv(value string) func(*world) {
+	return func(w *world) {
+		w.topology.Spec.Pools[0].ConfigPatches = []v1alpha1.ConfigPatch{{Inline: "machine: {env: {A: " + value + "}}"}}
+		w.await("w-1 has the change", func(w *world) bool { return runsEnv(value)(w) && applied(poolWorker)(w) })
+	}
+}
+
+func runsEnv(value string) func(*world) bool {
+	return func(w *world) bool { return bytes.Contains(w.box("w-1").Active, []byte("A: "+value)) }
+}
+
+func acceptCheckpoint(w *world, _ string) {
+	w.wait(2)
+	w.annotateCluster(v1alpha1.AnnotationAcceptCheckpoint, w.cluster().Status.AtProvider.Rollout.NewerCheckpoint)
+}
+
+const acceptAdvice = "Then review ichorctl status, and set the annotation ichor.maesh.dev/accept-checkpoint of the TalosCluster to"
+
+var outdatedStories = []story{
+	{
+		name: "RestoredBeforeChange", begin: restoreAfter(setWorkerEnv("old"), setWorkerEnv("new")), told: ofCluster(v1alpha1.TypeRolledOut),
+		ways: []follow{
+			{words: acceptAdvice, do: acceptCheckpoint, ends: runsEnv("old")},
+			{
+				words: "Apply the current manifests, and delete operations that must not run again",
+				do: func(w *world, _ string) {
+					setWorkerEnv("new")(w)
+					acceptCheckpoint(w, "")
+					w.expectUntouched("w-1")
+				},
+				ends: func(w *world) bool { return runsEnv("new")(w) && ofCluster(v1alpha1.TypeRolledOut)(w) == "" },
+			},
+		},
+	},
+	{
+		name: "RestoredBeforeCancellation", told: ofCluster(v1alpha1.TypeRolledOut), ends: gone(poolWorker),
+		begin: restoreAfter(
+			func(w *world) { w.annotate(poolWorker, holding, "copying data"); w.removals("w-1") },
+			func(w *world) {
+				w.removals()
+				w.orphan(poolWorker)
+				w.await("the TalosMachine is created again", ready(poolWorker))
+			}),
+		ways: []follow{{words: acceptAdvice, do: func(w *world, _ string) {
+			w.letGo(poolWorker)
+			w.expectUntouched("w-1")
+			acceptCheckpoint(w, "")
+		}}},
+	},
+	{
+		name: "CheckpointUnknown", told: configOf(poolWorker), ends: runsEnv("new"),
+		begin: func(w *world) {
+			composing(1, unchanged, "cp-1")(w)
+			setWorkerEnv("old")(w)
+			w.box("cp-1").Denies = "Checkpoint"
+			w.topology.Spec.Pools[0].ConfigPatches = []v1alpha1.ConfigPatch{{Inline: "machine: {env: {A: new}}"}}
+		},
+		ways: []follow{{words: "Resumes automatically when a control plane is reachable", do: func(w *world, _ string) { w.box("cp-1").Denies = "" }}},
+	},
 }

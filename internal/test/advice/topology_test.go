@@ -248,7 +248,7 @@ func (w *world) declareTopology(count int, names ...string) {
 // composeAll has the cluster of the topology come up. Its PKI is there.
 func (w *world) composeAll(names []string) {
 	w.t.Helper()
-	w.createPKI(map[string]string{v1alpha1.AnnotationClusterUID: "uid-of-" + cluster})
+	w.createPKI(map[string]string{v1alpha1.AnnotationClusterUID: "uid-of-" + cluster, v1alpha1.AnnotationEndpoints: w.topology.Spec.Endpoint})
 	all := []string{cluster + "-w-1"}
 	for _, name := range names {
 		all = append(all, cluster+"-"+name)

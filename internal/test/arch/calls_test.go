@@ -49,6 +49,7 @@ var writes = []row{
 	{rpc + "EtcdLeaveCluster", []string{"internal/talos.Client.LeaveEtcd"}},
 	{rpc + "EtcdRecover", []string{"internal/talos.Client.SendSnapshot"}},
 	{rpc + "EtcdRemoveMemberByID", []string{"internal/talos.Client.RemoveMember"}},
+	{rpc + "MetaWrite", []string{"internal/talos.Client.SetCheckpoint"}},
 	{rpc + "Reboot", []string{"internal/talos.Client.Reboot"}},
 	{rpc + "Reset", []string{"internal/talos.Client.Reset"}},
 	{rpc + "Rollback", []string{"internal/talos.Client.Rollback"}},
@@ -64,6 +65,7 @@ var steps = []row{
 	{"internal/act.Configurer.ApplyConfig", []string{"internal/act.applyConfig"}},
 	{"internal/act.TryConfigurer.TryConfig", []string{"internal/act.Actor.tryConfig"}},
 	{"internal/act.KubeletRestarter.RestartKubelet", []string{"internal/act.Actor.moveVirtualIP"}},
+	{"internal/act.CheckpointWriter.SetCheckpoint", []string{"internal/act.WriteCheckpoint"}},
 	{"internal/act.Leader.ForfeitLeadership", []string{"internal/act.Actor.moveLeadership"}},
 	{"internal/act.Leaver.LeaveEtcd", []string{"internal/act.Actor.leaveEtcd"}},
 	{"internal/act.MemberRemover.RemoveMember", []string{"internal/act.Actor.removeThrough"}},
@@ -159,7 +161,8 @@ var proofs = []row{
 // machine that runs belongs there.
 var outside = []row{
 	{"internal/act.Actor.Do", []string{"internal/disruption.Runner.executeStep"}},
-	// Three calls need no lock because they disrupt nothing: the first configuration, image pulls and etcd snapshots.
+	// Four calls need no lock because they disrupt nothing: the first configuration, image pulls, etcd snapshots and checkpoints.
+	{"internal/act.WriteCheckpoint", []string{"internal/controller/taloscluster.external.checkpointTask"}},
 	{"internal/act.Actor.FirstConfig", []string{"internal/controller/talosmachine.external.install", "internal/act.Actor.reinstall"}},
 	{"internal/act.Actor.FetchImages", []string{"internal/controller/talosmachine.external.fetchImages"}},
 	{

@@ -3,10 +3,12 @@ package contract
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
+	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -92,6 +94,7 @@ func (s *Suite) install() action {
 		s.observeLinks(first),
 		s.observeBootEntry("before any upgrade", first),
 		s.call("Bootstrap", first, (*talos.Client).Bootstrap),
+		s.storeCheckpoint(first),
 		s.call("Defragment", first, (*talos.Client).Defragment),
 		s.call("ForfeitLeadership of the only member", first, (*talos.Client).ForfeitLeadership),
 		s.call("RemoveMember, unknown", first, func(c *talos.Client, ctx context.Context) error { return c.RemoveMember(ctx, 1) }),
@@ -126,6 +129,18 @@ func (s *Suite) upgrade() action {
 
 func (s *Suite) observeBootEntry(when string, m *machine) action {
 	return s.query("DefaultBootEntry, "+when, m, (*talos.Client).DefaultBootEntry)
+}
+
+func (s *Suite) storeCheckpoint(m *machine) action {
+	read := func(c *talos.Client, ctx context.Context) (string, error) {
+		n, err := c.Checkpoint(ctx)
+		return fmt.Sprint(n), err
+	}
+	return sequence(
+		s.query("Checkpoint, before the first write", m, read),
+		s.call("SetCheckpoint", m, func(c *talos.Client, ctx context.Context) error { return c.SetCheckpoint(ctx, 7) }),
+		s.query(ResourcePrefix+runtime.MetaKeyType, m, read),
+	)
 }
 
 func reboot(mode talos.RebootMode) func(*talos.Client, context.Context) error {

@@ -107,7 +107,7 @@ func (a API) read(op string) (s kit.State, err error) {
 		}
 		s = kit.State{
 			UUID: m.UUID, HardwareAddresses: m.HardwareAddresses, BootID: m.bootID(), Nodename: m.Hostname(), Version: m.Talos,
-			Image: m.image(), BootTime: m.bootTime,
+			Image: m.image(), BootTime: m.bootTime, Checkpoint: m.checkpoint,
 			Config: kit.Config(m.Active, m.Persistent, m.saved, m.tried), Volumes: m.volumes(), Pods: m.Pods, Kubelet: m.Kubelet,
 			Disks: m.Disks, SystemDisk: m.SystemDisk, Links: m.links(),
 			Service: m.etcdService(), Data: m.Database.Leftover, Alarms: slices.Clone(m.cluster.Alarms), Manifests: m.cluster.Manifests,
@@ -127,6 +127,11 @@ func (a API) read(op string) (s kit.State, err error) {
 		return nil
 	})
 	return s, err
+}
+
+// SetCheckpoint stores a number, which survives a reset. It is not recorded as a change of the machine.
+func (a API) SetCheckpoint(_ context.Context, n int64) error {
+	return a.call("SetCheckpoint", func() error { a.m.checkpoint = n; return nil })
 }
 
 // Close does nothing. An API stays with the machine that had the address when it was created, as a session does.

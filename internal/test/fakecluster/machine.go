@@ -24,7 +24,8 @@ const (
 
 // A Machine holds the state and the injected faults of one machine.
 type Machine struct {
-	bootTime time.Time
+	bootTime   time.Time
+	checkpoint int64
 
 	cluster *Cluster
 

@@ -13,6 +13,8 @@ type State struct {
 	HardwareAddresses      []string
 	// BootTime is when the machine has booted.
 	BootTime time.Time
+	// Checkpoint is the number in its META key.
+	Checkpoint int64
 	// Version of Talos, and the Image that it runs.
 	Version string
 	Image   talos.Image
@@ -70,6 +72,12 @@ func (a Answers) HardwareAddresses(context.Context) ([]string, error) {
 func (a Answers) Status(context.Context) (talos.Status, error) {
 	s, err := a.Ask("Status")
 	return s.Status, err
+}
+
+// Checkpoint returns the stored checkpoint.
+func (a Answers) Checkpoint(context.Context) (int64, error) {
+	s, err := a.Ask("Checkpoint")
+	return s.Checkpoint, err
 }
 
 // Version of Talos.

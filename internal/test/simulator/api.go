@@ -249,7 +249,8 @@ func (a *api) record(ctx context.Context, method string, roles role.Set, nodes [
 	}
 	return a.sys.m.fleet.rpcs.begin(RPC{
 		Time: time.Now(), Machine: a.sys.m.spec.Name, Method: method, Peer: caller, Roles: sortedRoles(roles),
-		Mutating: Mutating(method), Forwarded: nodes, NotInEtcd: method == machineService+"Reset" && a.sys.hasLeftEtcd(ctx),
+		Mutating:  Mutating(method) && method != machineService+"MetaWrite",
+		Forwarded: nodes, NotInEtcd: method == machineService+"Reset" && a.sys.hasLeftEtcd(ctx),
 	})
 }
 

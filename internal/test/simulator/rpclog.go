@@ -28,6 +28,7 @@ type RPC struct {
 	// Roles are the caller's roles, as the certificate (or maintenance mode) gave them.
 	Roles []string `json:"roles"`
 	// Mutating says that the method may change the machine or the cluster; a dry run counts, since it cancels a try.
+	// MetaWrite does not, because the provider stores only its checkpoint there.
 	Mutating bool `json:"mutating"`
 	// Detail tells calls of one method apart: the COSI resource, the mode of an apply, the wiped labels of a reset.
 	Detail string `json:"detail,omitempty"`

@@ -11,7 +11,7 @@ import (
 // setImage records the running image.
 func setImage(mg *v1alpha1.TalosMachine, o survey.Observation) {
 	at := &mg.Status.AtProvider
-	if at.Image == nil {
+	if at.ChangesDeferred = false; at.Image == nil {
 		at.Image = &v1alpha1.ImageObservation{}
 	}
 	image, known := o.Image.Get()

@@ -3,6 +3,7 @@ package watch
 import (
 	"context"
 	"hash/fnv"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -199,4 +200,14 @@ func lockReleased() predicate.Predicate {
 func isHeld(o client.Object) bool {
 	l, ok := o.(*coordinationv1.Lease)
 	return ok && l.Spec.HolderIdentity != nil && *l.Spec.HolderIdentity != ""
+}
+
+// isNotOnlyCheckpoint skips the new checkpoint that follows the edit of one machine, which would otherwise enqueue all of them.
+func isNotOnlyCheckpoint(e event.UpdateEvent) bool {
+	const key = v1alpha1.AnnotationCheckpoint
+	before, now := maps.Clone(e.ObjectOld.GetAnnotations()), maps.Clone(e.ObjectNew.GetAnnotations())
+	isNew := before[key] != now[key]
+	delete(before, key)
+	delete(now, key)
+	return !isNew || !maps.Equal(before, now) || e.ObjectOld.GetGeneration() != e.ObjectNew.GetGeneration()
 }

@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -71,7 +72,7 @@ func (s Sources) AddTo(b *builder.Builder, c Cache) *builder.Builder {
 		Watches(
 			&v1alpha1.TalosCluster{},
 			s.finder.clusterHandler(),
-			builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.SkipInitialList()),
+			builder.WithPredicates(resource.DesiredStateChanged(), predicate.Funcs{UpdateFunc: isNotOnlyCheckpoint}, ratelimit.SkipInitialList()),
 		).
 		Watches(&v1alpha1.TalosCluster{}, s.finder.clusterStateHandler()).
 		Watches(&v1alpha1.ProviderConfig{}, s.finder.configHandler(v1alpha1.ProviderConfigKind)).

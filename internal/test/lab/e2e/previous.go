@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
@@ -253,6 +254,10 @@ func (u *releaseUpgrade) checkUnchanged(ctx context.Context) error {
 	}
 	if diff := cmp.Diff(u.before, after); diff != "" {
 		return fmt.Errorf("the machines have changed (-before, +after):\n%s", diff)
+	}
+	calls, err := u.lab.Fleet.RPCs(ctx, u.lastCall)
+	if slices.ContainsFunc(calls, func(c lab.RPC) bool { return strings.HasSuffix(c.Method, "MetaWrite") }) {
+		return errors.New("a machine has received a checkpoint")
 	}
 	for name := range after {
 		err = errors.Join(err, probe.Untouched(ctx, u.lab.Fleet, name, u.lastCall))

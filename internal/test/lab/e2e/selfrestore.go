@@ -56,18 +56,17 @@ func (s *selfManaged) restore(ctx context.Context) error {
 		func(ctx context.Context) error { return s.follow(ctx, steps[:1]) },
 		func(ctx context.Context) error { return s.runPrinted(ctx, steps[1], applies) },
 		func(ctx context.Context) (err error) { from, err = s.lab.Fleet.LastCall(ctx); return err },
-		func(ctx context.Context) error { return s.follow(ctx, steps[2:3]) },
 		func(ctx context.Context) error {
-			s.lab.Kubeconfig = filepath.Join(s.workDir(), "recovery", "kubeconfig") // The step has exported it.
+			s.lab.Kubeconfig = filepath.Join(s.workDir(), "recovery", "kubeconfig") // The next step exports it.
 			return s.awaitOutdatedLeader(ctx)
 		},
-		func(ctx context.Context) error { return s.follow(ctx, steps[3:]) },
+		func(ctx context.Context) error { return s.follow(ctx, steps[2:]) },
 		s.until("the provider has observed the restored cluster", s.isRestored),
 		func(ctx context.Context) error { return lab.Pause(ctx, 2*poll) },
 		func(ctx context.Context) error { return probe.Untouched(ctx, s.lab.Fleet, "", from) })
 }
 
-// awaitOutdatedLeader waits until the provider has run with the resources of the snapshot, so that only the pause protects the machines.
+// awaitOutdatedLeader waits until the provider has run with the resources of the snapshot, so that only its hold protects the machines.
 func (s *selfManaged) awaitOutdatedLeader(ctx context.Context) error {
 	restored := time.Now()
 	err := s.await(ctx, "a provider replica leads", func(ctx context.Context) error {

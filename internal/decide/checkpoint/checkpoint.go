@@ -1,0 +1,88 @@
+// Package checkpoint detects that the resources of a cluster are older than its machines, as after a restore of the management cluster. It
+// must never advance a checkpoint that a machine has passed, because that would hide the restore.
+//
+// Whenever the requested work changes, the TalosCluster records the time. The control planes then receive that checkpoint. A backup of the
+// TalosCluster therefore has an earlier checkpoint than the machines if any request has changed since.
+package checkpoint
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/maesh/provider-ichor/internal/decide/etcd"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/guard"
+)
+
+// read returns the newest checkpoint on the control planes, and how many of them have returned theirs.
+func read(f facts.Cluster) (newest int64, known int) {
+	for _, m := range f.APIServers() {
+		live, _ := m.Live.Get()
+		if at, ok := live.Checkpoint.Get(); ok {
+			newest, known = max(newest, at), known+1
+		}
+	}
+	return newest, known
+}
+
+// Unaccepted returns the checkpoint that a user must accept before any work continues, or zero. If a cluster runs its own provider and no
+// control plane has a checkpoint any more, then all of them were reinstalled, which also means a restore.
+func Unaccepted(f facts.Cluster) int64 {
+	own := f.Checkpoint
+	newest, known := read(f)
+	switch {
+	case own.Inputs == "":
+	case newest > own.At && newest != f.AcceptedCheckpoint:
+		return newest
+	case newest == 0 && known > 0 && f.SelfManaged && own.HasPredecessor && own.At != f.AcceptedCheckpoint:
+		return own.At
+	}
+	return 0
+}
+
+// IsUnknown reports whether a cluster has checkpoints, and no control plane has returned one.
+func IsUnknown(f facts.Cluster) bool {
+	_, known := read(f)
+	return f.Checkpoint.At > 0 && known == 0
+}
+
+// Next returns the checkpoint that the TalosCluster should record. If that is the recorded one, it also returns the control planes that
+// must receive it. The first record only adopts the state of the machines, so that neither an import nor an upgrade writes to them.
+func Next(f facts.Cluster, operations []facts.Operation) (facts.Checkpoint, []facts.Machine) {
+	own, inputs := f.Checkpoint, digest(f, operations)
+	newest, known := read(f)
+	switch {
+	case Unaccepted(f) != 0 || !etcd.HasQuorum(known, len(f.APIServers())):
+		return own, nil
+	case own.Inputs == "":
+		return facts.Checkpoint{At: newest, Inputs: inputs}, nil
+	case newest > own.At || (newest == own.At && own.Inputs != inputs):
+		return facts.Checkpoint{At: max(f.TakenAt.Unix(), newest+1), Inputs: inputs, HasPredecessor: newest > 0}, nil
+	}
+	return own, slices.DeleteFunc(f.APIServers(), func(m facts.Machine) bool {
+		live, _ := m.Live.Get()
+		at, ok := live.Checkpoint.Get()
+		return !ok || at < 0 || at == own.At || m.Deleting || guard.Identity(f, m.ID) != nil || guard.Policy(m, facts.Update) != nil
+	})
+}
+
+// digest identifies the requested work. The end of a removal does not change it, but its cancellation does. Referenced patches have no
+// generation, so the changes that the machines have kept stand for them.
+func digest(f facts.Cluster, operations []facts.Operation) string {
+	h, kept := sha256.New(), map[string]bool{}
+	for _, m := range f.Machines {
+		if !m.Deleting {
+			kept[m.Config.Kept] = true
+			h.Write(fmt.Appendln(nil, m.ID, m.Generation, m.AllowDelete, m.Rejoin))
+		}
+	}
+	for _, o := range operations {
+		if o.Kind != "EtcdSnapshot" { // Each snapshot would otherwise be outdated at its own end.
+			h.Write(fmt.Appendln(nil, o.Name))
+		}
+	}
+	h.Write(fmt.Appendln(nil, f.Generation, slices.Sorted(maps.Keys(kept))))
+	return fmt.Sprintf("%.8x", h.Sum(nil))
+}
