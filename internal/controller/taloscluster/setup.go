@@ -80,7 +80,7 @@ func newReconciler(mgr ctrl.Manager, o wiring.Options, conn *connector, record e
 		// This replaces the initializer of the external name, which is the cluster ID from the PKI.
 		managed.WithInitializers(managed.InitializerFn(func(ctx context.Context, mg resource.Managed) error {
 			c, _ := mg.(*v1alpha1.TalosCluster) // The reconciler has only this kind.
-			return wiring.NewMigrator(mgr.GetClient(), conn.with.uncached, o).Run(ctx, c)
+			return wiring.NewMigrator(mgr.GetClient(), conn.with.uncached, conn.with.clock, conn.with.hints).Run(ctx, c)
 		})),
 		managed.WithCreationGracePeriod(0), // The PKI is read back uncached.
 		managed.WithPollJitterHook(o.PollInterval/10),

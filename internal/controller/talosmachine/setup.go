@@ -70,7 +70,7 @@ func reconcilerOptions(mgr ctrl.Manager, o wiring.Options, name string, c *conne
 		managed.WithTypedExternalConnector[*v1alpha1.TalosMachine](c),
 		managed.WithFinalizer(f),
 		managed.WithReferenceResolver(resolveOnce(mgr.GetClient())),
-		managed.WithInitializers(&initializer{kube: mgr.GetClient(), migrator: wiring.NewMigrator(mgr.GetClient(), c.reader, o)}),
+		managed.WithInitializers(&initializer{kube: mgr.GetClient(), migrator: wiring.NewMigrator(mgr.GetClient(), c.reader, c.marker.clock, c.hints)}),
 		managed.WithPollIntervalHook(c.watches.Machines.PollInterval),
 	)
 }

@@ -36,7 +36,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		kube: mgr.GetClient(), reader: mgr.GetAPIReader(), survey: d.Survey, cache: d.Survey.Cache(), locks: d.Locks, open: d.Open,
 		snapshots: d.Snapshots, runner: engine.Runner, background: engine.Background,
 		clock: o.Clock, wait: requeue.NewHints(o.Wait).Interval(), events: wiring.NewRecorder(mgr, o, name),
-		migrator: wiring.NewMigrator(mgr.GetClient(), mgr.GetAPIReader(), o),
+		migrator: wiring.NewMigrator(mgr.GetClient(), mgr.GetAPIReader(), o.Clock, requeue.NewHints(o.Wait)),
 	}
 	err = ctrl.NewControllerManagedBy(mgr).
 		Named(name).

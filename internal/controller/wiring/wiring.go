@@ -57,8 +57,8 @@ type Dependencies struct {
 type StoreOpener func(context.Context, *v1alpha1.TalosCluster) (*snapshotstore.Repository, error)
 
 // NewMigrator returns the Migrator that each controller runs before it uses the data of a cluster.
-func NewMigrator(kube client.Client, uncached client.Reader, o Options) migrate.Migrator {
-	return migrate.Migrator{Kube: kube, Uncached: uncached, Clock: o.Clock, TryFor: TryTimeout(requeue.NewHints(o.Wait))}
+func NewMigrator(kube client.Client, uncached client.Reader, c clock.PassiveClock, h *requeue.Hints) migrate.Migrator {
+	return migrate.Migrator{Kube: kube, Uncached: uncached, Clock: c, TryFor: TryTimeout(h)}
 }
 
 // An Engine executes the steps of one controller.

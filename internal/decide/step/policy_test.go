@@ -10,14 +10,15 @@ import (
 )
 
 func TestEnforcePolicy(t *testing.T) {
-	const cluster = "prod\ncp-1 voter leader %s\ncp-2 voter %s\ncp-3 voter %s"
+	const cluster = "prod %s\ncp-1 voter leader %s\ncp-2 voter %s\ncp-3 voter %s"
 	for name, tc := range map[string]struct {
-		target, peer1, peer2 string
+		cluster, target, peer1, peer2 string
 		step                 step.Step
 		access               facts.Access
 		want                 fixture.Result
 	}{
 		"Managed":              {step: step.Reboot, want: "act Reboot id-cp-1"},
+		"Outdated": {cluster: "outdated=7", step: step.Reset, want: "wait RolloutStopped"},
 		"Paused":               {target: "paused", step: step.Reboot, want: "refuse MachineReadOnly"},
 		"ObserveOnly":          {target: "observed", step: step.Cordon, want: "refuse MachineReadOnly"},
 		"OwnCordonIsUndone":    {target: "paused", step: step.Uncordon, want: "act Uncordon id-cp-1"},
@@ -28,7 +29,7 @@ func TestEnforcePolicy(t *testing.T) {
 		"LeavingNeedsNoPeer":   {peer1: "paused", peer2: "observed", step: step.LeaveEtcd, want: "act LeaveEtcd id-cp-1"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f, err := fixture.Parse(fmt.Sprintf(cluster, tc.target, tc.peer1, tc.peer2))
+			f, err := fixture.Parse(fmt.Sprintf(cluster, tc.cluster, tc.target, tc.peer1, tc.peer2))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -101,8 +101,10 @@ func restoreAfter(before, later func(*world)) func(*world) {
 		for _, o := range saved {
 			current, _ := o.DeepCopyObject().(client.Object)
 			w.must(w.Get(w.t.Context(), client.ObjectKeyFromObject(o), current))
-			o.SetResourceVersion(current.GetResourceVersion())
-			w.restored(o)
+			w.lost(current)
+			o.SetResourceVersion("")
+			o.SetDeletionTimestamp(nil)
+			w.must(w.Create(w.t.Context(), o))
 		}
 		w.topology.Spec, w.Writes = *topology, nil
 		w.restart()
@@ -142,7 +144,7 @@ var outdatedStories = []story{
 					acceptCheckpoint(w, "")
 					w.expectUntouched("w-1")
 				},
-				ends: func(w *world) bool { return runsEnv("new")(w) && ofCluster(v1alpha1.TypeRolledOut)(w) == "" },
+				ends: func(w *world) bool { return runsEnv("new")(w) && !strings.Contains(ofCluster(v1alpha1.TypeRolledOut)(w), "stopped") },
 			},
 		},
 	},
