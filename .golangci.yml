@@ -49,7 +49,7 @@ linters:
         decide:
           list-mode: strict
           files: ["**/internal/decide/**/*.go", "!$test"]
-          allow: [cmp$, errors$, fmt$, maps$, net/netip$, slices$, strings$, time$, github.com/maesh/provider-ichor/apis/reasons, github.com/maesh/provider-ichor/internal/compat, github.com/maesh/provider-ichor/internal/decide]
+          allow: [cmp$, crypto/sha256$, errors$, fmt$, maps$, net/netip$, slices$, strings$, time$, github.com/maesh/provider-ichor/apis/phase, github.com/maesh/provider-ichor/apis/reasons, github.com/maesh/provider-ichor/internal/compat, github.com/maesh/provider-ichor/internal/decide]
         # internal/talos is the only Talos API client. The simulator implements the server, and machineconfig uses only configuration types.
         # The real Talos lab verifies machines with a client that is independent of the product, and the contract suite lists resources.
         talos-client:

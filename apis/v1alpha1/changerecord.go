@@ -12,13 +12,10 @@ import (
 // A ChangeOutcome is the result of a change.
 type ChangeOutcome string
 
-// Change outcomes. The outcome is empty while the change is in progress.
+// Stored values of the phases that follow a change. The outcome is empty while the change is running.
 const (
-	// ChangeKept means that the machine is healthy after the change.
-	ChangeKept ChangeOutcome = "Kept"
-	// ChangeReverted means that the machine was unhealthy after the change and returned to its previous state.
-	ChangeReverted ChangeOutcome = "Reverted"
-	// ChangePostponed means that the drain timed out. The change is retried after the other machines.
+	ChangeKept      ChangeOutcome = "Kept"
+	ChangeReverted  ChangeOutcome = "Reverted"
 	ChangePostponed ChangeOutcome = "Postponed"
 )
 
@@ -38,12 +35,8 @@ type ChangeRecord struct {
 	Revision string `json:"revision,omitempty"`
 	// Kubernetes is the version that the configuration was rendered for. A machine can be reverted only from this version.
 	Kubernetes string `json:"kubernetes,omitempty"`
-	// Tried is true if the change was applied in try mode, in which Talos reverts it automatically unless it is confirmed.
-	Tried bool `json:"tried,omitempty"`
 	// Repeated is true if the try is the second one, because the provider could not monitor the first.
 	Repeated bool `json:"repeated,omitempty"`
-	// Begun is true if the machine is being drained and has not received the change yet.
-	Begun bool `json:"begun,omitempty"`
 	// At is when the change was sent or postponed.
 	At metav1.Time `json:"at,omitzero"`
 	// NodeBefore is the state of the Node before the change: Ready, NotReady or Unreachable. The change fails only if the Node ends up in a
@@ -54,27 +47,27 @@ type ChangeRecord struct {
 	// Postponements counts the drains that have timed out in a row. Blockers lists the pods that remained, separated by commas.
 	Postponements int    `json:"postponements,omitempty"`
 	Blockers      string `json:"blockers,omitempty"`
-	// Outcome is the result of the change. It is empty while the change is in progress.
-	Outcome ChangeOutcome `json:"outcome,omitempty"`
 	// Retry is the value of AnnotationRetry when the change was sent.
 	Retry string `json:"retry,omitempty"`
 	// Talos is the version that the change installs. It is empty for a configuration change.
 	Talos string `json:"talos,omitempty"`
-	// Prepared is true once the new Talos version is installed and only the reboot remains.
-	Prepared bool `json:"prepared,omitempty"`
 	// BootID identifies the boot in which the installation started. In any later boot, the machine runs the new version or has rolled back.
 	BootID string `json:"bootID,omitempty"`
 	// Again is true if the installation was also started in an earlier boot, with an unknown result.
 	Again bool `json:"again,omitempty"`
-	// Withdrawn is true if the provider may have sent a rollback, so that the machine does not boot the installed version.
-	Withdrawn bool `json:"withdrawn,omitempty"`
 	// BootEntry is the default entry of systemd-boot before the installation. It is empty if there was none.
 	BootEntry string `json:"bootEntry,omitempty"`
 	// Deferred describes the changed settings that take effect later, such as at the next upgrade.
 	Deferred string `json:"deferred,omitempty"`
-	// Why is the error message of the installer, if the installation failed. Outcome stays empty while the default boot entry may
-	// differ from the running image.
+	// Why is the error message of the installer, if the installation failed.
 	Why string `json:"why,omitempty"`
+
+	// The progress fields store the phase. Read it with Phase, and change it with To.
+	Begun     bool          `json:"begun,omitempty"`
+	Tried     bool          `json:"tried,omitempty"`
+	Prepared  bool          `json:"prepared,omitempty"`
+	Withdrawn bool          `json:"withdrawn,omitempty"`
+	Outcome   ChangeOutcome `json:"outcome,omitempty"`
 }
 
 // talosPrefix precedes the version in the stored field ChangeRecord.Talos.

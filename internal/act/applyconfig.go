@@ -11,6 +11,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -127,8 +128,7 @@ func (a *Actor) changeConfig(ctx context.Context, j Job, t Target, d step.Act) e
 		return err
 	}
 	given := j.Change.Record
-	given.Tried, given.Begun, given.At = d.Step == step.Try, d.Step == step.Begin, metav1.NewTime(a.clock.Now())
-	given.NodeBefore, given.WorkedBefore = string(d.NodeBefore), string(d.WorkedBefore)
+	given.At, given.NodeBefore, given.WorkedBefore = metav1.NewTime(a.clock.Now()), string(d.NodeBefore), string(d.WorkedBefore)
 	switch d.Step {
 	case step.Confirm:
 		if err := a.confirm(ctx, j, t, d, before); err != nil {
@@ -149,7 +149,10 @@ func (a *Actor) changeConfig(ctx context.Context, j Job, t Target, d step.Act) e
 			return err
 		}
 		return a.recordChange(ctx, j.Object, recordAfter(d, before, given))
+	case step.Try:
+		given = given.To(phase.Tried)
 	default:
+		given = given.To(phase.Staged)
 	}
 	given.Digest = digest(j.Change.Config)
 	return a.sendChange(ctx, j, t, d, before, given)
@@ -188,19 +191,15 @@ func (a *Actor) sendChange(ctx context.Context, j Job, t Target, d step.Act, bef
 func recordAfter(d step.Act, last, given v1alpha1.ChangeRecord) v1alpha1.ChangeRecord {
 	switch d.Step {
 	case step.RecordFailure:
-		last.Outcome = v1alpha1.ChangeReverted
-		if last.Why != "" { // The default boot entry is the running image, so the installer may run again in this boot.
-			last.BootID, last.Prepared = "", false
-		}
+		return last.To(phase.Reverted)
 	case step.Discard:
-		return v1alpha1.ChangeRecord{}
+		return last.To(phase.None)
 	case step.Postpone:
-		last.Outcome, last.At = v1alpha1.ChangePostponed, given.At
-		last.Postponements, last.Blockers = last.Postponements+1, string(d.Blockers)
+		last.At, last.Blockers = given.At, string(d.Blockers)
+		return last.To(phase.Postponed)
 	default:
-		return given
+		return given.To(phase.Draining)
 	}
-	return last
 }
 
 // confirmedRecord returns the change record after a confirmation. The last change counts as kept only if the machine runs it. The machine
@@ -209,18 +208,13 @@ func confirmedRecord(last v1alpha1.ChangeRecord, m facts.Machine, running []byte
 	live, _ := m.Live.Get()
 	version, _ := live.TalosVersion.Get()
 	switch {
-	case !isOpen(last):
+	case !last.Phase().IsOpen():
 		return last
-	case last.Begun, last.Talos != "" && last.TalosVersion() != version, last.Digest != "" && last.Digest != digest(running):
-		return v1alpha1.ChangeRecord{}
+	case last.Reached() == phase.Draining, last.Talos != "" && last.TalosVersion() != version,
+		last.Digest != "" && last.Digest != digest(running):
+		return last.To(phase.None)
 	}
-	last.Outcome = v1alpha1.ChangeKept
-	return last
-}
-
-// isOpen reports whether the outcome of a change is not known yet.
-func isOpen(r v1alpha1.ChangeRecord) bool {
-	return r.Change != "" && r.Outcome != v1alpha1.ChangeKept && r.Outcome != v1alpha1.ChangeReverted
+	return last.To(phase.Kept)
 }
 
 // digest identifies a machine configuration. It cannot be used to guess a secret, because the input also contains the cluster's keys.
@@ -232,7 +226,7 @@ func digest(config []byte) string {
 // confirm persists the configuration that the machine is healthy with. After a Talos upgrade it applies no configuration, because a
 // pending configuration change follows separately.
 func (a *Actor) confirm(ctx context.Context, j Job, t Target, d step.Act, last v1alpha1.ChangeRecord) error {
-	if isOpen(last) && (last.Talos != "" || last.Begun) {
+	if last.Phase().IsOpen() && (last.Talos != "" || last.Reached() == phase.Draining) {
 		j.Change.Config = nil
 	}
 	if err := checkStillRunning(ctx, t, j.machine, j.Change); err != nil {

@@ -7,6 +7,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -71,7 +72,7 @@ func (a *Actor) installTalos(ctx context.Context, j Job, d step.Act, t Target, m
 		}
 	}
 	if before.Change == record.Change {
-		i.Recorded = upgrade.Installation{BootID: before.BootID, Prepared: before.Prepared}
+		i.Recorded = upgrade.Installation{Phase: before.Reached(), BootID: before.BootID}
 	}
 	return a.advanceInstall(ctx, j, t, m, i, before, record)
 }
@@ -92,9 +93,7 @@ func (a *Actor) advanceInstall(
 	_, failure := a.background.Last(key)
 	switch action {
 	case upgrade.Resume:
-		record.Prepared, record.BootID = true, before.BootID
-		record.BootEntry, record.Why, record.Withdrawn = before.BootEntry, before.Why, before.Withdrawn
-		return a.recordChange(ctx, j.Object, record)
+		return a.recordChange(ctx, j.Object, record.Resumed(before))
 	case upgrade.RecordResult:
 		return a.recordInstallResult(ctx, j, t, before, failure)
 	case upgrade.AwaitInstaller:
@@ -107,12 +106,11 @@ func (a *Actor) advanceInstall(
 		a.background.Forget(key)
 		return &PullError{Name: t.Name, Image: image, Err: failure}
 	case upgrade.RecordPulled:
-		record.Prepared = true
-		return a.recordResult(ctx, j, key, record)
+		return a.recordResult(ctx, j, key, record.To(phase.Pulled))
 	case upgrade.Install:
-		record.BootID, record.Again = i.Started().BootID, i.Started().Again
+		record.Again = i.IsRepetition()
 		return a.withCapacity(t, step.InstallTalos, func() error {
-			if err := a.recordInstallation(ctx, j, m, record); err != nil {
+			if err := a.recordInstallation(ctx, j, m, record.InBoot(t.BootID).To(phase.Installing)); err != nil {
 				return err
 			}
 			return a.startInstallCall(ctx, j, t, m, action)
@@ -158,24 +156,20 @@ func (a *Actor) recordResult(ctx context.Context, j Job, key string, record v1al
 // boot shows.
 func (a *Actor) recordInstallResult(ctx context.Context, j Job, t Target, record v1alpha1.ChangeRecord, err error) error {
 	record.At = metav1.NewTime(a.clock.Now())
-	switch talos.ClassOf(err) {
-	case talos.Rejected:
-		// The boot entry is unchanged, so the user may retry the installation in this boot.
-		record.Outcome, record.Why, record.BootID = v1alpha1.ChangeReverted, talos.CauseOf(err), ""
-		err = nil
-	case talos.Partial: // The outcome depends on the default boot entry, which the next comparison reads.
-		record.Why, record.Prepared = talos.CauseOf(err), true
-		err = nil
-	case talos.Ambiguous:
-		a.background.Forget(t.By.String())
+	next, key := phase.Installed, t.By.String()
+	switch class := talos.ClassOf(err); {
+	case class == talos.Rejected:
+		next, record.Why = phase.Reverted, talos.CauseOf(err)
+	case class == talos.Partial: // The outcome depends on the default boot entry, which the next comparison reads.
+		next, record.Why = phase.InstallFailed, talos.CauseOf(err)
+	case class == talos.Ambiguous:
+		a.background.Forget(key)
 		return nil
-	default:
-		if record.Prepared = err == nil; err != nil {
-			record.BootID = "" // The installation did not start.
-			err = fmt.Errorf("cannot install the new Talos version on %q: %w", t.Name, err)
-		}
+	case err != nil:
+		err = fmt.Errorf("cannot install the new Talos version on %q: %w", t.Name, err)
+		return errors.Join(err, a.recordResult(ctx, j, key, record.To(phase.NotInstalled)))
 	}
-	return errors.Join(err, a.recordResult(ctx, j, t.By.String(), record))
+	return a.recordResult(ctx, j, key, record.To(next))
 }
 
 // recordWithdrawal marks the record of an upgrade before the rollback that withdraws it. The next boot of the running version would
@@ -185,11 +179,10 @@ func (a *Actor) recordWithdrawal(ctx context.Context, j Job) error {
 		return nil
 	}
 	record, err := j.Object.ChangeRecord()
-	if err != nil || record.Withdrawn {
+	if err != nil || record.Phase() == phase.Withdrawing {
 		return err
 	}
-	record.Withdrawn = true
-	return a.recordChange(ctx, j.Object, record)
+	return a.recordChange(ctx, j.Object, record.To(phase.Withdrawing))
 }
 
 // upgradeTalos makes the target install a new Talos version and reboot into it. The boot ID is recorded first, because a machine that
@@ -203,13 +196,12 @@ func (a *Actor) upgradeTalos(ctx context.Context, j Job, d step.Act, t Target, m
 	call := Call{Step: d.Step}
 	if last, failure := a.background.Last(t.By.String()); last == call {
 		if class := talos.ClassOf(failure); class != 0 && class != talos.Ambiguous {
-			record.BootID = "" // The upgrade did not start, so a later boot is not a rollback.
+			record = record.To(phase.Pulled) // The upgrade did not start, so a later boot is not a rollback.
 		}
 		return errors.Join(fmt.Errorf("cannot upgrade %q: %w", t.Name, failure), a.recordResult(ctx, j, t.By.String(), record))
 	}
-	record.BootID = t.BootID
 	return a.withCapacity(t, d.Step, func() error {
-		if err := a.recordChange(ctx, j.Object, record); err != nil {
+		if err := a.recordChange(ctx, j.Object, record.InBoot(t.BootID)); err != nil {
 			return err
 		}
 		if err := a.checkBeforeReboot(ctx, j.Lock, d, t, m); err != nil {

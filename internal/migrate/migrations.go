@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
@@ -19,7 +20,8 @@ import (
 func awaitUncheckedTries(_ context.Context, s *stored) error {
 	for _, m := range s.machines {
 		r, _ := m.ChangeRecord() // The controller reports an invalid record.
-		if t := (configure.Timing{Tried: r.Tried, SinceRecord: s.Clock.Since(r.At.Time), TryTimeout: s.TryFor}); r.Digest == "" && t.MayRevert() {
+		t := configure.Timing{SinceRecord: s.Clock.Since(r.At.Time), TryTimeout: s.TryFor}
+		if r.Phase() == phase.Tried && r.Digest == "" && t.MayRevert() {
 			return fmt.Errorf("%s runs a configuration in try mode from the previous provider. Resumes automatically when Talos has "+
 				"reverted it, about %s after it was applied", m.GetName(), s.TryFor.Round(time.Second))
 		}

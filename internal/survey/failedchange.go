@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
@@ -8,7 +9,7 @@ import (
 // HasUnretriedFailure reports whether the last change of a machine has failed, which can block other machines until it is retried.
 func HasUnretriedFailure(m *v1alpha1.TalosMachine) bool {
 	r, err := m.ChangeRecord()
-	return err == nil && r.Outcome == v1alpha1.ChangeReverted && !v1alpha1.IsRetried(m.GetAnnotations(), r.Retry)
+	return err == nil && r.Phase() == phase.Reverted && !v1alpha1.IsRetried(m.GetAnnotations(), r.Retry)
 }
 
 // UnrecordedFailure returns the change that a machine received but never passed health checks after. It returns nil if there is no such
@@ -18,9 +19,8 @@ func UnrecordedFailure(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (*v1a
 	if err != nil {
 		return nil, err
 	}
-	isUnverified := r.Change != "" && r.Outcome == "" && !r.Begun
 	isReverted := HasUnretriedFailure(m)
-	if !isUnverified && !isReverted {
+	if !r.Phase().IsSent() && !isReverted {
 		return nil, nil
 	}
 	recorded, err := c.FailedChange()

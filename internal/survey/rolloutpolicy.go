@@ -9,6 +9,7 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -89,17 +90,17 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	if is.Changed != nil && is.Took != nil {
 		f.Changed, f.Took = is.Changed.Time, is.Took.Duration
 	}
-	switch record.Outcome {
-	case v1alpha1.ChangeKept:
+	switch record.Phase() {
+	case phase.Kept:
 		f.Kept, f.KeptUnready = record.Change, facts.Readiness(cmp.Or(record.NodeBefore, string(facts.NodeReady))) != facts.NodeReady
-	case v1alpha1.ChangeReverted:
+	case phase.Reverted:
 		if HasUnretriedFailure(m) {
 			f.Failed = record.Change
 		}
-	case v1alpha1.ChangePostponed:
+	case phase.Postponed:
 		f.Postponed = record.At.Time
 	default:
-		f.Unverified = record.Change != ""
+		f.Unverified = record.Phase().IsRunning()
 	}
 	if f.Unverified || f.Reverted || f.Failed != "" {
 		f.Description, f.Origin = record.With(), facts.Origin{Talos: record.TalosVersion(), Revision: record.Revision}

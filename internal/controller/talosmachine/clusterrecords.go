@@ -8,6 +8,7 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/survey"
@@ -16,7 +17,7 @@ import (
 // recordFailedChange copies the failed change of a deleted machine to its TalosCluster. Otherwise the failure would disappear with the
 // TalosMachine, and the rollout would send the same change to the next machine.
 func (p parts) recordFailedChange(ctx context.Context, mg *v1alpha1.TalosMachine) error {
-	if r, err := mg.ChangeRecord(); err != nil || r.Change == "" || r.Outcome == v1alpha1.ChangeKept {
+	if r, err := mg.ChangeRecord(); err != nil || r.Phase() == phase.None || r.Phase() == phase.Kept {
 		return err
 	}
 	return p.updateCluster(ctx, mg, func(c *v1alpha1.TalosCluster) error {

@@ -39,11 +39,11 @@ type marker struct {
 	clock  clock.PassiveClock
 }
 
-// A phase selects the conditions of a machine. The zero value leaves them unchanged.
-type phase int
+// A readyPhase selects the conditions of a machine. The zero value leaves them unchanged.
+type readyPhase int
 
 const (
-	phaseRemoved phase = 1 + iota
+	phaseRemoved readyPhase = 1 + iota
 	phaseTeardown
 	phaseRemovalResumed
 	phaseAwaitingCluster
@@ -60,7 +60,7 @@ const (
 )
 
 // notReady holds the Ready condition of each phase. An empty message stands for the detail of the observation.
-var notReady = map[phase]struct {
+var notReady = map[readyPhase]struct {
 	reason  xpv2.ConditionReason
 	message string
 }{
@@ -102,7 +102,7 @@ func (e *external) report(mg *v1alpha1.TalosMachine, err error) {
 	markError(mg, err)
 }
 
-func markPhase(mg *v1alpha1.TalosMachine, p phase, detail string) {
+func markPhase(mg *v1alpha1.TalosMachine, p readyPhase, detail string) {
 	if c, ok := notReady[p]; ok {
 		status.SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, c.reason, cmp.Or(c.message, detail))
 	}
@@ -117,7 +117,7 @@ func markPhase(mg *v1alpha1.TalosMachine, p phase, detail string) {
 }
 
 // waitingPhase returns the phase and the message of a machine in maintenance mode that is not configured now.
-func waitingPhase(mg *v1alpha1.TalosMachine, f facts.Cluster, d step.Decision) (phase, string) {
+func waitingPhase(mg *v1alpha1.TalosMachine, f facts.Cluster, d step.Decision) (readyPhase, string) {
 	wait, waits := d.(step.Wait)
 	r, refused := d.(step.Refuse)
 	if refused {

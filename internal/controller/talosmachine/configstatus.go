@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/controller/talosmachine/status"
@@ -51,7 +52,7 @@ type configStatus struct {
 var outOfSyncStatuses = map[configure.State]configStatus{
 	configure.Drifted: {v1alpha1.ConfigDrifted, corev1.ConditionFalse, reasons.Drifted, "The running configuration differs from the " +
 		"spec; it will be updated without a reboot, one machine at a time"},
-	configure.Trying: {v1alpha1.ConfigTrying, corev1.ConditionFalse, reasons.Verifying, "The machine is running the desired " +
+	configure.Unsaved: {v1alpha1.ConfigTrying, corev1.ConditionFalse, reasons.Verifying, "The machine is running the desired " +
 		"configuration in try mode"},
 	configure.Reverted: {v1alpha1.ConfigReverted, corev1.ConditionFalse, reasons.Reverted, "The machine was unhealthy with the " +
 		"desired configuration and was reverted to its previous configuration"},
@@ -97,7 +98,7 @@ func (e *external) markConfig(mg *v1alpha1.TalosMachine, unfinished bool) {
 
 // unfinishedState returns the state of a machine that has the desired configuration and is not done yet. Other machines wait for it.
 func (e *external) unfinishedState() v1alpha1.ConfigState {
-	if e.observed.locked || e.observed.cordoned || e.observed.drift.Config.Last.IsOpen() {
+	if e.observed.locked || e.observed.cordoned || e.observed.drift.Config.Last.Phase.IsOpen() {
 		return v1alpha1.ConfigTrying
 	}
 	return v1alpha1.ConfigDrifted // Only the labels or taints of its Node differ, and nothing was sent yet.
@@ -112,7 +113,7 @@ func (e *external) inSyncStatus(mg *v1alpha1.TalosMachine) configStatus {
 		return configStatus{v1alpha1.ConfigVersionDiffers, corev1.ConditionFalse, reasons.WaitingForTurn, e.observed.drift.KubeletNotice}
 	}
 	message := "The machine runs the desired configuration"
-	if last, err := mg.ChangeRecord(); err == nil && last.Outcome == v1alpha1.ChangeKept && last.Deferred != "" {
+	if last, err := mg.ChangeRecord(); err == nil && last.Phase() == phase.Kept && last.Deferred != "" {
 		message = "The machine has the desired configuration, but its last change is not fully in effect: " + last.Deferred
 	}
 	if notice := e.observed.drift.ImageNotice; notice != "" {
@@ -232,7 +233,7 @@ func (v configWorkflow) pendingReason() string {
 		return reasons.ConfigRejected
 	case s == configure.Drifted:
 		return reasons.Drifted
-	case s == configure.InSync, s == configure.Trying, s == configure.Unknown && v.observed.locked:
+	case s == configure.InSync, s == configure.Unsaved, s == configure.Unknown && v.observed.locked:
 		return reasons.Verifying
 	case s == configure.Reverted:
 		return v.revertReason()

@@ -47,7 +47,7 @@ type observation struct {
 	survey.Observation
 
 	// phase selects the conditions, and detail is the variable part of their message.
-	phase  phase
+	phase  readyPhase
 	detail string
 	action action
 	// absent makes Crossplane call Create or, for a deleted TalosMachine, remove the finalizer.
@@ -267,7 +267,7 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 	status.SetCordoned(mg, step.Outcome{Observed: f})
 	config := o.drift.Config
 	o.cordoned = mg.Status.AtProvider.Cordoned
-	o.unfinished = o.cordoned || node.Outdated || o.locked || config.Last.IsOpen()
+	o.unfinished = o.cordoned || node.Outdated || o.locked || config.Last.Phase.IsOpen()
 	if config.ID() != "" { // The limit depends on all other machines.
 		all, err := e.cache.Cluster(ctx, clusterOf(mg), e.idleMaxAge)
 		if err != nil {

@@ -33,7 +33,7 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 			Revision: spec.Revision(e.cluster), Repeated: c.IsRepetition(),
 		},
 	}
-	if c.Last.IsOpen() {
+	if c.Last.Phase.IsOpen() {
 		w.Change.Record.Postponements, w.Change.Record.Blockers = c.Last.Postponements, string(c.Last.Blockers)
 		w.Drain.First = c.Last.Blockers.List()
 		c.BlockersRemain = c.SincePostponed < c.Backoff && e.blockersRemain(ctx, mg, w.Drain)
@@ -44,7 +44,7 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 	if c.IsUpgrade() {
 		// The spec can change while the lock is held, so every reconcile registers the schematic. An error must not stop a change in progress.
 		version := e.cluster.DesiredVersions().Talos
-		if err := e.registerSchematic(ctx, mg, version); err != nil && !e.observed.locked && !c.Last.IsOpen() {
+		if err := e.registerSchematic(ctx, mg, version); err != nil && !e.observed.locked && !c.Last.Phase.IsOpen() {
 			markError(mg, err)
 			return err
 		}

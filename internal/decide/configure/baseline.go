@@ -1,11 +1,14 @@
 package configure
 
-import "github.com/maesh/provider-ichor/internal/decide/facts"
+import (
+	"github.com/maesh/provider-ichor/apis/phase"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+)
 
 // requiredReadiness returns the state that the Node must be in before the machine counts as healthy. If there is no change to verify, a
 // Node that reports NotReady, for example without a CNI, does not block the remaining steps.
 func (c Config) requiredReadiness() facts.Readiness {
-	if Verdict(c) == InSync && !c.Last.IsOpen() && c.Last.NodeBefore != facts.NodeUnreachable {
+	if Verdict(c) == InSync && !c.Last.Phase.IsOpen() && c.Last.NodeBefore != facts.NodeUnreachable {
 		return facts.NodeNotReady
 	}
 	return c.Last.NodeBefore
@@ -16,7 +19,7 @@ func (c Config) requiredReadiness() facts.Readiness {
 // machines.
 func (h change) nextBaseline() facts.Readiness {
 	now, last := h.Machine.Readiness(), h.c.Last
-	if (last.IsOpen() || last.Recovering) && last.NodeBefore != "" && !now.Meets(last.NodeBefore) {
+	if (last.Phase.IsOpen() || last.Recovering) && last.NodeBefore != "" && !now.Meets(last.NodeBefore) {
 		return last.NodeBefore
 	}
 	return now
@@ -24,7 +27,7 @@ func (h change) nextBaseline() facts.Readiness {
 
 // requiredParts returns the parts of the machine that must work before the last change counts as healthy.
 func (c Config) requiredParts() facts.Names {
-	if !c.Last.IsOpen() || c.Last.Postponed {
+	if !c.Last.Phase.IsRunning() {
 		return ""
 	}
 	return c.Last.WorkedBefore
@@ -33,7 +36,7 @@ func (c Config) requiredParts() facts.Names {
 // nextParts is like nextBaseline, for the working parts.
 func (h change) nextParts() facts.Names {
 	names, last := h.Machine.WorkingParts().List(), h.c.Last
-	if (last.IsOpen() || last.Recovering) && !last.Postponed {
+	if (last.Phase.IsOpen() || last.Recovering) && last.Phase != phase.Postponed {
 		names = append(names, last.WorkedBefore.List()...)
 	}
 	return facts.NamesOf(names...)

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -63,7 +64,7 @@ func CheckOrder(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 	m, ok := f.Machine(t)
 	node, _ := m.Node.Get()
 	leaving := f.Teardown || m.Deleting || m.Removed || !m.Approved
-	started := c.Underway || c.Last.IsOpen() || m.Config.Unverified || node.OwnCordon
+	started := c.Underway || c.Last.Phase.IsOpen() || m.Config.Unverified || node.OwnCordon
 	if !ok || leaving || started || c.IsUnbootable() || !c.IsPending() || guard.Identity(f, t) != nil {
 		return nil
 	}
@@ -74,7 +75,7 @@ func CheckOrder(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 // remediation returns the next step for a machine that is unhealthy after its last change, as a message suffix.
 func (c Config) remediation(r facts.Role) string {
 	switch {
-	case c.Last.IsOpenUpgrade() && (c.Withdrawn || c.Last.Withdrawn):
+	case c.Last.IsOpenUpgrade() && (c.Withdrawn || c.Last.Phase == phase.Withdrawing):
 		return "" // A rollback would boot the withdrawn version.
 	case c.Last.IsOpenUpgrade():
 		return fmt.Sprintf(". If the machine is unhealthy with Talos %s, roll it back: talosctl rollback%s. No other machine is changed "+
@@ -84,7 +85,7 @@ func (c Config) remediation(r facts.Role) string {
 	if c.KeepsKubernetes {
 		advice += ". This change keeps the running Kubernetes version. If a patch needs a newer one, remove it until the upgrade has started"
 	}
-	if c.Trying {
+	if c.Timer == TryRunning {
 		advice += ". If the machine is not healthy within a few minutes, Talos reverts the configuration automatically"
 	}
 	return advice
@@ -116,12 +117,14 @@ func (h change) next() step.Decision {
 	if !h.Reachable {
 		return h.waitForUnreachable()
 	}
+	if h.c.IsUpgrade() && h.verdict() != Unknown {
+		return h.nextForUpgrade()
+	}
 	switch h.verdict() {
 	case Staged:
-		return step.First(h.checkNextBoot, h.checkBootable, h.checkWithdrawn, h.retryPostponed, h.awaitOrder, h.postpone, h.takeSnapshot, h.Start)
+		return h.rebootStaged(h.stage)
 	case NeedsReboot:
 		return step.First(
-			h.recordFallback,
 			h.WaitUntilStable,
 			h.verifyUpgrade,
 			h.revertStaleTry,
@@ -130,7 +133,6 @@ func (h change) next() step.Decision {
 			h.awaitOrder,
 			h.checkGuards,
 			h.takeSnapshot,
-			h.awaitReplacement,
 			h.verifyRemainingKeys,
 			h.stage,
 		)
@@ -149,13 +151,19 @@ func (h change) next() step.Decision {
 		)
 	case Reverted:
 		return h.refuseFailedChange()
-	case Trying:
+	case Unsaved:
 		return step.First(h.checkBootable, h.awaitRevert, h.Finish, h.confirm)
 	case InSync:
 		return step.First(h.checkNextBoot, h.verifyChangedKeys, h.Finish, h.confirm, h.updateNode)
 	case Unknown:
 	}
 	return h.waitForVerdict()
+}
+
+// rebootStaged returns the next step for a change that needs only the reboot. resend restarts it after a postponement.
+func (h change) rebootStaged(resend func() step.Decision) step.Decision {
+	return step.First(
+		h.checkNextBoot, h.checkBootable, h.checkWithdrawn, h.retryPostponed(resend), h.awaitOrder, h.postpone, h.takeSnapshot, h.Start)
 }
 
 // verdict returns the configuration state for the machine's current boot. A comparison from an earlier boot is Unknown, because acting on
@@ -196,7 +204,7 @@ func (h change) waitForComparison(cause string) step.Decision {
 // applied a change to it, or did neither.
 func (h change) waitForUnreachable() step.Decision {
 	node, _ := h.Machine.Node.Get()
-	if h.c.Last.IsOpenUpgrade() && !h.c.Last.Withdrawn && (node.OwnCordon || h.c.Underway) {
+	if h.c.Last.IsOpenUpgrade() && h.c.Last.Phase != phase.Withdrawing && (node.OwnCordon || h.c.Underway) {
 		// A boot menu selection lasts for one boot. Without a rollback, the next installation would overwrite the working version.
 		return h.Wait(reboot.WaitingForReboot, "%s was rebooted into Talos %s and is not reachable yet (%s). Waiting until it is "+
 			"reachable. If it stays unreachable, check its console, choose the previous version in its boot menu, and keep that version "+
@@ -207,7 +215,7 @@ func (h change) waitForUnreachable() step.Decision {
 		return h.Wait(reboot.WaitingForReboot, "%s was rebooted and is not reachable yet (%s). Waiting until it is reachable. If it "+
 			"stays unreachable, check its console", h.Machine.Name, h.Machine.Live.Why())
 	}
-	if h.c.Trying {
+	if h.c.Timer == TryRunning {
 		return h.Wait(reboot.WaitingForMachine, "%s has been unreachable since its new configuration was applied in try mode (%s). No "+
 			"other machine is changed. Resumes automatically when Talos reverts the configuration, which takes a few minutes",
 			h.Machine.Name, h.Machine.Live.Why())
@@ -254,9 +262,9 @@ func (h change) takeSnapshot() step.Decision {
 // directly, Talos would revert to the first try instead of the last working configuration.
 func (h change) revertStaleTry() step.Decision {
 	switch {
-	case h.c.IsUpgrade(), h.c.Last.Change == h.c.Change:
+	case h.c.Last.Change == h.c.Change:
 		return nil
-	case !h.c.Tentative:
+	case h.c.Undo != ByProvider:
 		return h.awaitRevert()
 	}
 	return h.Act(step.Revert, "%s runs an outdated configuration in try mode. Restoring its previous configuration", h.Machine.Name)
@@ -265,7 +273,7 @@ func (h change) revertStaleTry() step.Decision {
 // awaitRevert waits until a try times out. Applying a configuration earlier would cancel the revert, or make Talos revert to the
 // unconfirmed configuration.
 func (h change) awaitRevert() step.Decision {
-	if !h.c.AwaitsRevert {
+	if h.c.Undo != ByTalos {
 		return nil
 	}
 	return h.Wait(reboot.WaitingForMachine, "%s runs an unconfirmed configuration in try mode, "+
@@ -288,32 +296,33 @@ func (h change) drainWithoutReboot() step.Decision {
 	if !h.c.Drain || guard.SkipsDrain(h.Cluster, h.Machine.ID) {
 		return nil
 	}
-	return step.First(h.startDrainTimer, h.retryPostponed, h.postpone, h.WaitForNode, h.Cordon, h.Drain)
+	return step.First(h.startDrainTimer, h.retryPostponed(h.restartDrainTimer), h.postpone, h.WaitForNode, h.Cordon, h.Drain)
 }
 
 // startDrainTimer records the change, which starts the drain timeout.
 func (h change) startDrainTimer() step.Decision {
-	if h.c.Last.Change == h.c.ID() && h.c.Last.IsOpen() {
+	if h.c.Last.Change == h.c.ID() && h.c.Last.Phase.IsOpen() {
 		return nil
 	}
 	return h.Act(step.Begin, "Draining %s before its kubelet is replaced", h.Machine.Name)
+}
+
+func (h change) restartDrainTimer() step.Decision {
+	return h.Act(step.Begin, "Retrying the drain of %s", h.Machine.Name)
 }
 
 // recordRevert records that Talos has restored the previous configuration. Talos cannot revert before the try times out, so a mismatch
 // before then means that the machine never received the change. An unmonitored try is repeated only once, because the change itself may
 // have stopped the provider.
 func (h change) recordRevert() step.Decision {
-	isInconclusive := h.c.Unmonitored && !h.c.Last.Repeated
-	if h.c.Last.Change != h.c.ID() || !h.c.Last.IsOpen() || h.c.Trying || h.c.Last.Started || isInconclusive {
+	isInconclusive := h.c.Timer == TryRunning || (h.c.Timer == TryUnmonitored && !h.c.Last.Repeated)
+	if h.c.Last.Change != h.c.ID() || !h.c.Last.Phase.IsSent() || isInconclusive {
 		return nil
 	}
 	return h.Act(step.RecordFailure, "%s was unhealthy with %s and reverted to its previous configuration", h.Machine.Name, h.c.Last.With)
 }
 
 func (h change) refuseFailedChange() step.Decision {
-	if h.c.IsUpgrade() {
-		return h.refuseFailedUpgrade()
-	}
 	return step.Refuse{Refusal: guard.Refuse(reasons.Reverted,
 		"Correct the spec. The change is in status.atProvider.config.diff, and the events of this TalosMachine describe the failure. "+
 			"Or, "+retryAdvice,
@@ -325,7 +334,7 @@ const retryAdvice = "to retry the same change, set the annotation ichor.maesh.de
 
 // confirm persists the running configuration for the next boot, and records that the machine is healthy with the change.
 func (h change) confirm() step.Decision {
-	if h.verdict() == InSync && !h.c.Last.IsOpen() {
+	if h.verdict() == InSync && !h.c.Last.Phase.IsOpen() {
 		return nil
 	}
 	if h.c.Withdrawn && h.Live.TalosVersion.IsKnown() { // Otherwise the machine may have booted the new version.
@@ -354,11 +363,5 @@ func (h change) updateNode() step.Decision {
 // stage writes the desired configuration to disk. The configuration is also staged on a single control plane that the provider may not
 // reboot, so that the user only has to reboot the machine.
 func (h change) stage() step.Decision {
-	if h.c.IsUpgrade() {
-		return h.Act(step.InstallTalos, "Installing Talos %s on %s alongside the running version", h.c.Upgrade.Version, h.Machine.Name)
-	}
-	if h.verdict() == Drifted {
-		return h.Act(step.Begin, "Retrying the drain of %s", h.Machine.Name)
-	}
 	return h.Act(step.Stage, "Staging the desired configuration on %s for its next boot", h.Machine.Name)
 }

@@ -73,7 +73,7 @@ func (h change) checkNextBoot() step.Decision {
 func (h change) verifyRemainingKeys() step.Decision {
 	var untested string
 	for _, v := range h.c.Volumes {
-		if !v.RemovesKey() || h.c.IsUpgrade() {
+		if !v.RemovesKey() {
 			continue
 		}
 		if d := h.openWithRunningKeys(v); d != nil {
@@ -97,7 +97,7 @@ func (h change) verifyRemainingKeys() step.Decision {
 // verifyChangedKeys completes a key change. The change counts as kept only if Talos has enrolled and removed the keys.
 func (h change) verifyChangedKeys() step.Decision {
 	for _, v := range h.c.Volumes {
-		if !h.c.Last.IsOpen() || !slices.Contains(h.c.Keys.Changed, v.Name) {
+		if !h.c.Last.Phase.IsOpen() || !slices.Contains(h.c.Keys.Changed, v.Name) {
 			continue
 		}
 		if d := step.First(h.WaitUntilHealthy, func() step.Decision { return h.openWithRunningKeys(v) }); d != nil {

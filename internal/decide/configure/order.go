@@ -11,7 +11,7 @@ import (
 // cordoned for a failed change, releases the lock and is uncordoned, because another machine may have received a change since.
 func (h change) awaitOrder() step.Decision {
 	node, _ := h.Machine.Node.Get()
-	if (h.c.Last.IsOpen() || h.Machine.Config.Unverified) && (h.c.Underway || node.OwnCordon) {
+	if (h.c.Last.Phase.IsOpen() || h.Machine.Config.Unverified) && (h.c.Underway || node.OwnCordon) {
 		if !h.isSendStopped() {
 			return nil
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -17,7 +18,8 @@ const maxBlockers = 32
 func (h change) postpone() step.Decision {
 	node, _ := h.Machine.Node.Get()
 	proceeds := !node.ProceedAt.IsZero() && h.verdict() == Staged
-	if !h.c.Overdue || h.Machine.Role != facts.Worker || !node.OwnCordon || len(node.Evictable) == 0 || proceeds {
+	isDue := h.c.Timer == Overdue && h.c.Last.Phase != phase.Withdrawing
+	if !isDue || h.Machine.Role != facts.Worker || !node.OwnCordon || len(node.Evictable) == 0 || proceeds {
 		return nil
 	}
 	blockers := h.blockers(node)
@@ -30,20 +32,22 @@ func (h change) postpone() step.Decision {
 
 // isPostponed reports whether the change was deferred because the drain of the machine timed out.
 func (h change) isPostponed() bool {
-	return h.c.Last.Postponed && (h.verdict() == Staged || (h.c.Drain && h.c.Last.Change == h.c.ID()))
+	return h.c.Last.Phase == phase.Postponed && (h.verdict() == Staged || (h.c.Drain && h.c.Last.Change == h.c.ID()))
 }
 
-// retryPostponed restarts a postponed change, with the same checks as the first attempt.
-func (h change) retryPostponed() step.Decision {
-	if !h.isPostponed() {
-		return nil
+// retryPostponed returns the step that restarts a postponed change with resend, after the same checks as the first attempt.
+func (h change) retryPostponed(resend func() step.Decision) func() step.Decision {
+	return func() step.Decision {
+		if !h.isPostponed() {
+			return nil
+		}
+		if wait, ok := h.checkOrder().(step.Wait); ok {
+			wait.Message = fmt.Sprintf("The drain of %s timed out, so its change was postponed and is retried after the other machines. %s",
+				h.Machine.Name, wait.Message)
+			return wait
+		}
+		return step.First(h.backOff, h.checkGuards, resend)
 	}
-	if wait, ok := h.checkOrder().(step.Wait); ok {
-		wait.Message = fmt.Sprintf("The drain of %s timed out, so its change was postponed and is retried after the other machines. %s",
-			h.Machine.Name, wait.Message)
-		return wait
-	}
-	return step.First(h.backOff, h.checkGuards, h.stage)
 }
 
 // backOff delays the next drain. Without a visible blocker it waits only briefly, but it does wait: a webhook can refuse evictions too.

@@ -6,7 +6,7 @@ import "github.com/maesh/provider-ichor/internal/decide/facts"
 // progress takes precedence. A change that waits in the rollout order must not delay the pull, because the control planes are ahead in
 // that order and wait until every machine has the images.
 func CanPrefetch(c Config, node facts.Node) bool {
-	inProgress := c.Underway || node.OwnCordon || (c.Last.IsOpen() && !c.Last.Postponed) || Verdict(c) == Trying
+	inProgress := c.Underway || node.OwnCordon || c.Last.Phase.IsRunning() || Verdict(c) == Unsaved
 	return !inProgress
 }
 

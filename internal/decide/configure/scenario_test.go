@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/volume"
@@ -26,8 +27,8 @@ func compared(active, persistent, needsReboot facts.Known[bool]) Config {
 const talos = "v1.14.1"
 
 var (
-	lastUpgrade = Last{Change: "image", Talos: talos}
-	lastFailure = Last{Change: "image", Talos: talos, Why: "no space left on device"}
+	lastUpgrade = Last{Phase: phase.Installed, Change: "image", Talos: talos}
+	lastFailure = Last{Phase: phase.InstallFailed, Change: "image", Talos: talos, Why: "no space left on device"}
 )
 
 // upgrade returns c as an upgrade to the Talos version of the stories.
@@ -38,10 +39,10 @@ func upgrade(u Upgrade, c Config) Config {
 }
 
 // kubelet is a machine that is to run another minor version of its kubelet.
-func kubelet(last Last, overdue bool) Config {
+func kubelet(last Last, timer Timer) Config {
 	return Config{
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false), Change: "c1", Drain: true,
-		Last: last, Underway: last.Change != "", Overdue: overdue,
+		Last: last, Underway: last.Change != "", Timer: timer,
 	}
 }
 
@@ -83,7 +84,7 @@ func beforeKeyChange(v volume.Format, k Keys) Config {
 // afterKeyChange returns a key change that the machine has booted with.
 func afterKeyChange(v volume.Format, activeIn string) Config {
 	c := compared(facts.Of(true), facts.Of(true), facts.Of(true))
-	c.Volumes, c.Last, c.Underway = []volume.Format{{Name: "EPHEMERAL"}, v}, Last{Change: "c1"}, true
+	c.Volumes, c.Last, c.Underway = []volume.Format{{Name: "EPHEMERAL"}, v}, Last{Phase: phase.Tried, Change: "c1"}, true
 	c.Keys = Keys{ActiveIn: activeIn, Unmodified: true, Changed: beforeKeyChange(v, Keys{}).ChangedKeys()}
 	return c
 }
@@ -91,7 +92,7 @@ func afterKeyChange(v volume.Format, activeIn string) Config {
 // postponedTwice returns a change whose second drain has timed out five minutes ago.
 func postponedTwice(blockersRemain bool) Config {
 	c := compared(facts.Of(false), facts.Of(true), facts.Of(true))
-	c.Last, c.BlockersRemain = Last{Change: "c1", Postponed: true, Postponements: 2, Blockers: "apps/db"}, blockersRemain
+	c.Last, c.BlockersRemain = Last{Phase: phase.Postponed, Change: "c1", Postponements: 2, Blockers: "apps/db"}, blockersRemain
 	return Timing{SinceRecord: 5 * time.Minute, DrainTimeout: 10 * time.Minute}.Apply(c)
 }
 
@@ -100,10 +101,10 @@ var configs = map[string]Config{
 	"withdrawn":         upgrade(Upgrade{Prepared: true, IsDefaultBoot: true}, Config{Last: lastUpgrade, Withdrawn: true}),
 	"withdrawn-unknown": upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade, Withdrawn: true}),
 	"withdrawn-booted":  {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: lastUpgrade, Withdrawn: true},
-	"withdrawing":       upgrade(Upgrade{}, Config{Last: Last{Change: "image", Talos: talos, Withdrawn: true}, Underway: true}),
+	"withdrawing":       upgrade(Upgrade{}, Config{Last: Last{Phase: phase.Withdrawing, Change: "image", Talos: talos}, Underway: true}),
 	"withdrawn-schematic": upgrade(
 		Upgrade{Prepared: true, IsDefaultBoot: true},
-		Config{Last: Last{Change: "image", Talos: "v1.13.9"}, Withdrawn: true},
+		Config{Last: Last{Phase: phase.Installed, Change: "image", Talos: "v1.13.9"}, Withdrawn: true},
 	),
 	"failed-early":     upgrade(Upgrade{FellBack: true}, Config{Last: lastFailure, Underway: true}),
 	"failed-late":      upgrade(Upgrade{Prepared: true, IsDefaultBoot: true}, Config{Last: lastFailure, Withdrawn: true, Underway: true}),
@@ -111,7 +112,7 @@ var configs = map[string]Config{
 	"installed-idle":   upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade}),
 	"withdrawn-and-drifted": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false), Change: "c1", Last: lastUpgrade,
-		Withdrawn: true, Overdue: true,
+		Withdrawn: true, Timer: Overdue,
 	},
 	"keeps-kubernetes": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false), KeepsKubernetes: true,
@@ -123,53 +124,53 @@ var configs = map[string]Config{
 	"staged":  {BootID: boot, Active: facts.Of(false), Persistent: facts.Of(true), NeedsReboot: facts.Of(true)},
 	"just":    {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Underway: true, Recent: true},
 	"watched": {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Underway: true},
-	"tried":   {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(false), Last: Last{Change: "c1"}, Underway: true, Trying: true},
+	"tried":   {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(false), Last: Last{Phase: phase.Tried, Change: "c1"}, Underway: true, Timer: TryRunning},
 	"went-back": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
-		Change: "c1", Last: Last{Change: "c1", With: "the desired configuration (generation 7)"}, Underway: true,
+		Change: "c1", Last: Last{Phase: phase.Tried, Change: "c1", With: "the desired configuration (generation 7)"}, Underway: true,
 	},
 	"unmonitored": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
-		Change: "c1", Last: Last{Change: "c1"}, Underway: true, Unmonitored: true,
+		Change: "c1", Last: Last{Phase: phase.Tried, Change: "c1"}, Underway: true, Timer: TryUnmonitored,
 	},
 	"unmonitored-twice": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
-		Change: "c1", Last: Last{Change: "c1", With: "the desired configuration", Repeated: true}, Underway: true, Unmonitored: true,
+		Change: "c1", Last: Last{Phase: phase.Tried, Change: "c1", With: "the desired configuration", Repeated: true}, Underway: true, Timer: TryUnmonitored,
 	},
 	"never-came": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
-		Change: "c1", Last: Last{Change: "c1"}, Underway: true, Trying: true,
+		Change: "c1", Last: Last{Phase: phase.Tried, Change: "c1"}, Underway: true, Timer: TryRunning,
 	},
 	"reverted": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
-		Change: "c1", Last: Last{Change: "c1", Reverted: true, With: "the desired configuration (generation 7)"},
+		Change: "c1", Last: Last{Phase: phase.Reverted, Change: "c1", With: "the desired configuration (generation 7)"},
 	},
 	"corrected": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
-		Change: "c2", Last: Last{Change: "c1", Reverted: true},
+		Change: "c2", Last: Last{Phase: phase.Reverted, Change: "c1"},
 	},
 	"changed-again": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
-		Change: "c2", Last: Last{Change: "c1"}, Underway: true, Trying: true, Tentative: true,
+		Change: "c2", Last: Last{Phase: phase.Tried, Change: "c1"}, Underway: true, Timer: TryRunning, Undo: ByProvider,
 	},
 	"reboot-during-try": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(true),
-		Change: "c2", Last: Last{Change: "c1"}, Underway: true, Trying: true, Tentative: true,
+		Change: "c2", Last: Last{Phase: phase.Tried, Change: "c1"}, Underway: true, Timer: TryRunning, Undo: ByProvider,
 	},
 	"changed-again-disk-unreadable": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
-		Change: "c2", Last: Last{Change: "c1"}, Underway: true, Trying: true, AwaitsRevert: true,
+		Change: "c2", Last: Last{Phase: phase.Tried, Change: "c1"}, Underway: true, Timer: TryRunning, Undo: ByTalos,
 	},
 	"tried-without-cni": {
-		BootID: boot, Active: facts.Of(true), Persistent: facts.Of(false), Underway: true, Trying: true,
-		Last: Last{Change: "c1", NodeBefore: facts.NodeNotReady},
+		BootID: boot, Active: facts.Of(true), Persistent: facts.Of(false), Underway: true, Timer: TryRunning,
+		Last: Last{Phase: phase.Tried, Change: "c1", NodeBefore: facts.NodeNotReady},
 	},
 	"corrected-after-ready": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
-		Change: "c2", Last: Last{Change: "c1", Reverted: true, Recovering: true, NodeBefore: facts.NodeReady},
+		Change: "c2", Last: Last{Phase: phase.Reverted, Change: "c1", Recovering: true, NodeBefore: facts.NodeReady},
 	},
-	"kept-but-unsaved":    {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(false), Last: Last{Change: "c1", Kept: true}},
-	"disk-unknown":        {BootID: boot, Active: facts.Of(true), Persistent: facts.Unknown[bool]("no response"), Last: Last{Change: "c1"}},
+	"kept-but-unsaved":    {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(false), Last: Last{Phase: phase.Kept, Change: "c1"}},
+	"disk-unknown":        {BootID: boot, Active: facts.Of(true), Persistent: facts.Unknown[bool]("no response"), Last: Last{Phase: phase.Tried, Change: "c1"}},
 	"encrypt":             withVolume(false, unencrypted(state("", "0", ""))),
 	"encrypt-tried":       withVolume(true, unencrypted(state("0", "0", ""))),
 	"encrypt-undone":      withVolume(false, unencrypted(state("0", "", ""))),
@@ -193,27 +194,27 @@ var configs = map[string]Config{
 	"last-key-failed":     afterKeyChange(state("1", "1", "1"), ""),
 	"key-failed":          afterKeyChange(state("0", "01", "1"), "boot-0"),
 	"user-key-enrolled":   afterKeyChange(userVolume(state("0", "01", "")), ""),
-	"rebooted":            {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: Last{Change: "c1"}, Underway: true},
+	"rebooted":            {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: Last{Phase: phase.Tried, Change: "c1"}, Underway: true},
 	"too-long": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(true), NeedsReboot: facts.Of(true),
-		Change: "c1", Last: Last{Change: "c1"}, Underway: true, Overdue: true,
+		Change: "c1", Last: Last{Phase: phase.Staged, Change: "c1"}, Underway: true, Timer: Overdue,
 	},
 	"postponed": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(true), NeedsReboot: facts.Of(true),
-		Change: "c1", Last: Last{Change: "c1", Postponed: true}, Underway: true,
+		Change: "c1", Last: Last{Phase: phase.Postponed, Change: "c1"}, Underway: true,
 	},
 	"too-long-again": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(true), NeedsReboot: facts.Of(true),
-		Change: "c1", Last: Last{Change: "c1", Blockers: "apps/db"}, Underway: true, Overdue: true,
+		Change: "c1", Last: Last{Phase: phase.Staged, Change: "c1", Blockers: "apps/db"}, Underway: true, Timer: Overdue,
 	},
 	"backing-off": postponedTwice(true),
 	"unblocked":   postponedTwice(false),
 	"tried-with-agents": {
-		BootID: boot, Active: facts.Of(true), Persistent: facts.Of(false), Last: Last{Change: "c1", WorkedBefore: "api-port,cni"}, Underway: true,
+		BootID: boot, Active: facts.Of(true), Persistent: facts.Of(false), Last: Last{Phase: phase.Tried, Change: "c1", WorkedBefore: "api-port,cni"}, Underway: true,
 	},
 	"corrects-agents": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
-		Change: "c2", Last: Last{Change: "c1", WorkedBefore: "cni"}, Underway: true,
+		Change: "c2", Last: Last{Phase: phase.Tried, Change: "c1", WorkedBefore: "cni"}, Underway: true,
 	},
 	"older":           upgrade(Upgrade{}, Config{}),
 	"older-at-reboot": upgrade(Upgrade{WithReboot: true}, Config{}),
@@ -237,9 +238,9 @@ var configs = map[string]Config{
 	"installed":           upgrade(Upgrade{Prepared: true}, Config{Last: lastUpgrade, Underway: true}),
 	"installed-at-reboot": upgrade(Upgrade{Prepared: true, WithReboot: true}, Config{Last: lastUpgrade, Underway: true}),
 	"fell-back":           upgrade(Upgrade{FellBack: true}, Config{Last: lastUpgrade, Underway: true}),
-	"rolled-back":         upgrade(Upgrade{}, Config{Last: Last{Change: "image", Talos: talos, Reverted: true}}),
+	"rolled-back":         upgrade(Upgrade{}, Config{Last: Last{Phase: phase.Reverted, Change: "image", Talos: talos}}),
 	"refused": upgrade(
-		Upgrade{}, Config{Last: Last{Change: "image", Talos: talos, Reverted: true, Why: "the installer exited with code 4: no"}},
+		Upgrade{}, Config{Last: Last{Phase: phase.Reverted, Change: "image", Talos: talos, Why: "the installer exited with code 4: no"}},
 	),
 	"upgraded": {BootID: boot, Active: facts.Of(true), Persistent: facts.Of(true), Last: lastUpgrade, Underway: true},
 	"upgraded-and-drifted": {
@@ -248,16 +249,16 @@ var configs = map[string]Config{
 	},
 	"upgraded-and-drifted-for-long": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false), Change: "c1", Last: lastUpgrade,
-		Underway: true, Overdue: true,
+		Underway: true, Timer: Overdue,
 	},
 	"upgraded-and-unhealthy": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false), Change: "c1",
-		Last: Last{Change: "image", Talos: talos, NodeBefore: facts.NodeReady}, Underway: true, Overdue: true,
+		Last: Last{Phase: phase.Installed, Change: "image", Talos: talos, NodeBefore: facts.NodeReady}, Underway: true, Timer: Overdue,
 	},
-	"other-kubelet":     kubelet(Last{}, false),
-	"draining":          kubelet(Last{Change: "c1", Started: true}, false),
-	"draining-for-long": kubelet(Last{Change: "c1", Started: true}, true),
-	"not-drained":       kubelet(Last{Change: "c1", Started: true, Postponed: true}, false),
+	"other-kubelet":     kubelet(Last{}, 0),
+	"draining":          kubelet(Last{Phase: phase.Draining, Change: "c1"}, 0),
+	"draining-for-long": kubelet(Last{Phase: phase.Draining, Change: "c1"}, Overdue),
+	"not-drained":       kubelet(Last{Phase: phase.Postponed, Change: "c1"}, 0),
 	"unknown":           {BootID: boot, Active: facts.Unknown[bool]("cannot read the machine configuration: not authorized")},
 	"unread": {
 		BootID:      facts.Unknown[string]("no response within 10s"),
@@ -337,8 +338,8 @@ func TestVerdict(t *testing.T) {
 		{"An unknown disk is not success.", compared(y, u, y), Unknown},
 		{"", compared(y, u, n), Unknown}, {"", compared(y, u, u), Unknown},
 		{"", compared(n, u, y), Unknown}, {"", compared(n, u, n), Unknown}, {"", compared(n, u, u), Unknown},
-		{"The next boot would take it away; to apply it again puts it on disk.", compared(y, n, y), Trying},
-		{"", compared(y, n, n), Trying}, {"", compared(y, n, u), Trying},
+		{"The next boot would take it away; to apply it again puts it on disk.", compared(y, n, y), Unsaved},
+		{"", compared(y, n, n), Unsaved}, {"", compared(y, n, u), Unsaved},
 		{"The next boot brings it.", compared(n, y, y), Staged},
 		{"", compared(n, y, u), Staged},
 		{"Nobody has to wait for a boot.", compared(n, y, n), Drifted},

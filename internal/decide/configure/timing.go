@@ -3,6 +3,7 @@ package configure
 import (
 	"time"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
@@ -12,10 +13,32 @@ const recoveryTries = 3
 // maxBackoff limits the delay between two drains. Some budgets open only after a cordon, so the attempts never stop.
 const maxBackoff = 4 * time.Hour
 
+// A Timer is the state of the timeout of a running change.
+type Timer int
+
+// States of a timer. It is zero in all other cases.
+const (
+	// TryRunning means that Talos reverts the try later, unless it is confirmed.
+	TryRunning Timer = 1 + iota
+	// TryUnmonitored means that a try in a self-managed cluster has timed out while the provider or its API server was down.
+	TryUnmonitored
+	// Overdue means that a change without a try has exceeded the drain timeout.
+	Overdue
+)
+
+// An Undo is who can undo a try.
+type Undo int
+
+// Ways to undo a try. It is zero if the machine runs no try, or one that equals the configuration on its disk.
+const (
+	// ByProvider means that the previous configuration is known.
+	ByProvider Undo = 1 + iota
+	// ByTalos means that the previous configuration is unreadable. The try is neither confirmed nor replaced, and times out.
+	ByTalos
+)
+
 // Timing holds the elapsed times and the limits of the last change of a machine.
 type Timing struct {
-	// Tried is true if the change was applied in try mode.
-	Tried bool
 	// SinceRecord is the age of the change record. SinceLock is how long the machine has held the lock for it.
 	SinceRecord, SinceLock time.Duration
 	// TryTimeout is when Talos reverts a try. Settle is how long a machine is monitored after a change.
@@ -26,31 +49,39 @@ type Timing struct {
 
 // Apply returns c with the fields that depend on time. It reads Last and Underway.
 func (t Timing) Apply(c Config) Config {
-	isRunning := c.Last.IsOpen() && !c.Last.Postponed
-	c.Trying, c.Overdue = isRunning && t.Tried && t.SinceRecord < t.TryTimeout, isRunning && !t.Tried && t.SinceRecord > t.DrainTimeout
-	c.Unmonitored = isRunning && t.Tried && !c.Trying && t.MissedEnd
-	c.Last.Recovering = !c.Last.Kept && t.SinceRecord < recoveryTries*t.TryTimeout
-	c.Recent = c.Underway && c.Last.IsOpen() && t.SinceLock < t.Settle
-	if n := c.Last.Postponements; c.Last.Postponed && n > 0 {
+	switch p := c.Last.Phase; {
+	case p == phase.Tried && t.SinceRecord < t.TryTimeout:
+		c.Timer = TryRunning
+	case p == phase.Tried && t.MissedEnd:
+		c.Timer = TryUnmonitored
+	case p != phase.Tried && p.IsRunning() && t.SinceRecord > t.DrainTimeout:
+		c.Timer = Overdue
+	}
+	c.Last.Recovering = c.Last.Phase != phase.Kept && t.SinceRecord < recoveryTries*t.TryTimeout
+	c.Recent = c.Underway && c.Last.Phase.IsOpen() && t.SinceLock < t.Settle
+	if n := c.Last.Postponements; c.Last.Phase == phase.Postponed && n > 0 {
 		c.Backoff, c.SincePostponed = min(min(t.DrainTimeout, maxBackoff)<<min(n-1, 16), maxBackoff), t.SinceRecord
 	}
 	return c
 }
 
-// FindTry returns c with the fields that describe an open try. differs reports whether the running configuration differs from that on
-// disk.
+// FindTry returns c with its field Undo. differs reports whether the running configuration differs from that on disk.
 func (t Timing) FindTry(c Config, differs facts.Known[bool]) Config {
-	isOpen := t.Tried && c.Last.IsOpen()
-	c.Tentative = isOpen && facts.Is(differs, true)
-	c.AwaitsRevert = isOpen && !differs.IsKnown() && c.Change != "" && t.MayRevert()
+	switch {
+	case c.Last.Phase != phase.Tried:
+	case facts.Is(differs, true):
+		c.Undo = ByProvider
+	case !differs.IsKnown() && c.Change != "" && t.MayRevert():
+		c.Undo = ByTalos
+	}
 	return c
 }
 
 // MayRevert reports whether the timeout of a try may not have expired yet. The record is written before the call, so the timer of Talos
 // expires later than the record suggests.
-func (t Timing) MayRevert() bool { return t.Tried && t.SinceRecord < t.TryTimeout+t.TryTimeout/5 }
+func (t Timing) MayRevert() bool { return t.SinceRecord < t.TryTimeout+t.TryTimeout/5 }
 
 // IsEnding reports whether a try is in its last third. A machine that the provider does not confirm by then has failed.
 func (t Timing) IsEnding() bool {
-	return t.Tried && t.SinceRecord >= t.TryTimeout*2/3 && t.SinceRecord < t.TryTimeout
+	return t.SinceRecord >= t.TryTimeout*2/3 && t.SinceRecord < t.TryTimeout
 }

@@ -103,7 +103,7 @@ var unknownExceptions = []fixture.Exception[Config]{
 		From:      []string{"act Confirm"},
 		To:        []string{"act Try"},
 		When: func(in input, _ facts.Machine) bool {
-			return in.Args.Overdue && in.Args.Last.Talos != ""
+			return in.Args.Timer == Overdue && in.Args.Last.Talos != ""
 		},
 	},
 }

@@ -9,6 +9,32 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
+// nextForUpgrade returns the next step of a Talos upgrade whose state is known.
+func (h change) nextForUpgrade() step.Decision {
+	switch h.verdict() {
+	case Staged:
+		return h.rebootStaged(h.install)
+	case Reverted:
+		return h.refuseFailedUpgrade()
+	default:
+		return step.First(
+			h.recordFallback,
+			h.WaitUntilStable,
+			h.checkNextBoot,
+			h.checkBootable,
+			h.awaitOrder,
+			h.checkGuards,
+			h.takeSnapshot,
+			h.awaitReplacement,
+			h.install,
+		)
+	}
+}
+
+func (h change) install() step.Decision {
+	return h.Act(step.InstallTalos, "Installing Talos %s on %s alongside the running version", h.c.Upgrade.Version, h.Machine.Name)
+}
+
 // describeUpgrade sets how and why the machine reboots for a Talos upgrade or its withdrawal. A reboot with kexec would hide a broken
 // boot loader, so an installer counts as untested until another machine is healthy with it.
 func (h *change) describeUpgrade() {
@@ -69,11 +95,11 @@ func (h change) recordFallback() step.Decision {
 // verifyUpgrade waits until a machine is healthy after a Talos upgrade, before the machine gets a new configuration. It stops waiting
 // after the timeout, because the machine may need that configuration to become healthy.
 func (h change) verifyUpgrade() step.Decision {
-	if h.c.IsUpgrade() || !h.c.Last.IsOpenUpgrade() {
+	if !h.c.Last.IsOpenUpgrade() {
 		return nil
 	}
 	d := step.First(h.Finish, h.confirm)
-	if _, waits := d.(step.Wait); waits && h.c.Overdue {
+	if _, waits := d.(step.Wait); waits && h.c.Timer == Overdue {
 		return nil
 	}
 	return d
@@ -100,7 +126,7 @@ func (h change) refuseFailedUpgrade() step.Decision {
 // upgrade, so that they also apply to the replacement. A VM that was created with this version has a wrong image, and is upgraded.
 func (h change) awaitReplacement() step.Decision {
 	version := h.c.Upgrade.Version
-	if !h.c.IsUpgrade() || h.Machine.ImageVersion == "" || h.Machine.ImageVersion == version || facts.Is(h.Live.TalosVersion, version) {
+	if h.Machine.ImageVersion == "" || h.Machine.ImageVersion == version || facts.Is(h.Live.TalosVersion, version) {
 		return nil
 	}
 	return step.Wait{Reason: reasons.AwaitingReplacement, Lock: step.ReleaseLock, Message: h.Machine.Name + " gets Talos " + version +

@@ -3,6 +3,7 @@ package configure
 import (
 	"time"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rollout"
 	"github.com/maesh/provider-ichor/internal/decide/volume"
@@ -71,21 +72,14 @@ type Config struct {
 	Change string
 	// Last is the last change that was applied to the machine.
 	Last Last
-	// Trying is true while Talos may still revert the last change automatically.
-	Trying bool
-	// Unmonitored is true if a try in a self-managed cluster has timed out while the provider or its API server was down.
-	Unmonitored bool
-	// Overdue is true once the last change has exceeded the drain timeout.
-	Overdue bool
+	// Timer is the state of the timeout of the last change.
+	Timer Timer
 	// Backoff is the delay before a postponed drain is retried, and SincePostponed is the part of it that has elapsed.
 	Backoff, SincePostponed time.Duration
 	// BlockersRemain is true if a pod that has blocked that drain still cannot be evicted.
 	BlockersRemain bool
-	// Tentative is true if the machine runs a configuration in try mode that differs from the configuration on its disk.
-	Tentative bool
-	// AwaitsRevert is true if the machine runs a try that must not be confirmed or replaced, and that the provider cannot revert because the
-	// previous configuration is unreadable. Talos reverts the try when its timeout expires.
-	AwaitsRevert bool
+	// Undo is who can undo the try that the machine runs.
+	Undo Undo
 
 	// Volumes are the existing volumes of the desired configuration. Volumes and Keys are read only if there is a configuration to apply or
 	// a key change to verify.
@@ -112,7 +106,7 @@ func (c Config) ID() string {
 
 // IsRepetition reports whether the next try follows a try of the same change that the provider could not monitor.
 func (c Config) IsRepetition() bool {
-	return c.Last.IsOpen() && c.Last.Change == c.ID() && (c.Unmonitored || c.Last.Repeated)
+	return c.Last.Phase.IsOpen() && c.Last.Change == c.ID() && (c.Timer == TryUnmonitored || c.Last.Repeated)
 }
 
 // next returns the change for the rollout order. A withdrawal repeats no failure, because the machine keeps its version.
@@ -134,22 +128,14 @@ func (c Config) isIrreversible() bool {
 type Last struct {
 	// Change identifies the change. It is empty if there was none.
 	Change string
-	// Kept is true if the machine is healthy with the change. Reverted is true if it was unhealthy and runs its previous configuration
-	// again. The outcome is unknown until one of the two is recorded.
-	Kept, Reverted bool
-	// Postponed is true if the change was deferred because the drain timed out.
-	Postponed bool
+	Phase  phase.Change
 	// Postponements counts the drains that have timed out in a row. Blockers are the pods that have caused the last timeout.
 	Postponements int
 	Blockers      facts.Names
-	// Started is true if the drain for the change has started, but the change has not been applied yet.
-	Started bool
 	// Repeated is true if the change is in its second try.
 	Repeated bool
 	// Talos is the version that the change installs, such as v1.14.1. It is empty for a configuration change.
 	Talos string
-	// Withdrawn is true if a rollback may have been sent, so that the machine does not boot that version.
-	Withdrawn bool
 	// With describes the change and its revision, for messages.
 	With string
 	// NodeBefore is the state of the Node before the change.
@@ -162,11 +148,11 @@ type Last struct {
 	Why string
 }
 
-// IsOpen reports whether the outcome of the last change is still unknown.
-func (l Last) IsOpen() bool { return l.Change != "" && !l.Kept && !l.Reverted }
+// HasFailed reports whether the last change is the given one, and was reverted.
+func (l Last) HasFailed(change string) bool { return l.Phase == phase.Reverted && l.Change == change }
 
 // IsOpenUpgrade reports whether the last change is a Talos upgrade without an outcome.
-func (l Last) IsOpenUpgrade() bool { return l.Talos != "" && l.IsOpen() }
+func (l Last) IsOpenUpgrade() bool { return l.Talos != "" && l.Phase.IsOpen() }
 
 // A State summarizes a Config.
 type State int
@@ -175,8 +161,8 @@ type State int
 const (
 	// InSync means that the machine runs the desired configuration and has it on disk.
 	InSync State = 1 + iota
-	// Trying means that the machine runs the desired configuration, which is not verified to be on disk.
-	Trying
+	// Unsaved means that the machine runs the desired configuration, which is not verified to be on disk.
+	Unsaved
 	// Drifted means that the machine does not run the desired configuration and can apply it without a reboot.
 	Drifted
 	// Reverted means that the machine was unhealthy with the desired configuration and no longer runs it.
@@ -203,8 +189,8 @@ func Verdict(c Config) State {
 	case active && persistent:
 		return InSync
 	case active:
-		return Trying
-	case c.Last.Reverted && c.Last.Change == c.Change:
+		return Unsaved
+	case c.Last.HasFailed(c.Change):
 		return Reverted
 	case persistent && !immediate:
 		return Staged
@@ -216,7 +202,7 @@ func Verdict(c Config) State {
 
 func upgradeVerdict(c Config) State {
 	switch {
-	case c.Last.Reverted && c.Last.Change == c.Upgrade.Image:
+	case c.Last.HasFailed(c.Upgrade.Image):
 		return Reverted
 	case c.Upgrade.Prepared:
 		return Staged

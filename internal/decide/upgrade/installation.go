@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
@@ -35,7 +36,7 @@ func InstallerEnded(age time.Duration, tracked bool) facts.Known[bool] {
 func ReplacedBootEntry(version string, last Installation, live facts.Live) bool {
 	running, known := live.TalosVersion.Get()
 	isBeforeReboot := last.BootID == "" || facts.Is(live.BootID, last.BootID)
-	return known && (last.Prepared || last.BootID != "") && (isBeforeReboot || compat.Newer(version, running))
+	return known && (last.Phase == phase.Pulled || last.BootID != "") && (isBeforeReboot || compat.Newer(version, running))
 }
 
 // EntryChanged reports whether the installation of a version has made it the default entry of systemd-boot. An installer may also set the

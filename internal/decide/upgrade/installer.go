@@ -1,5 +1,7 @@
 package upgrade
 
+import "github.com/maesh/provider-ichor/apis/phase"
+
 // An InstallerAction is one part of the step InstallTalos.
 type InstallerAction int
 
@@ -37,7 +39,7 @@ type Installer struct {
 func (i Installer) Next() InstallerAction {
 	isInThisBoot := i.Recorded.BootID != "" && i.Recorded.BootID == i.BootID
 	switch {
-	case i.Recorded.Prepared && (i.Recorded.BootID == "" || isInThisBoot):
+	case i.Recorded.Phase == phase.Pulled, i.Recorded.Phase.NeedsOnlyReboot() && isInThisBoot:
 		return Resume
 	case i.Ended == Install:
 		return RecordResult
@@ -53,7 +55,5 @@ func (i Installer) Next() InstallerAction {
 	return Install
 }
 
-// Started returns the record that precedes Install.
-func (i Installer) Started() Installation {
-	return Installation{BootID: i.BootID, Again: i.Recorded.BootID != "" && !i.Recorded.Prepared}
-}
+// IsRepetition reports whether Install follows an installation with an unknown result.
+func (i Installer) IsRepetition() bool { return i.Recorded.Phase == phase.Installing }

@@ -1,9 +1,13 @@
 package upgrade
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/maesh/provider-ichor/apis/phase"
+)
 
 func TestInstaller(t *testing.T) {
-	running, lost := Installation{BootID: "now"}, Installation{BootID: "earlier"}
+	running, lost := Installation{Phase: phase.Installing, BootID: "now"}, Installation{Phase: phase.Installing, BootID: "earlier"}
 	for name, tc := range map[string]struct {
 		installer Installer
 		want      InstallerAction
@@ -16,14 +20,13 @@ func TestInstaller(t *testing.T) {
 		"Ended":              {Installer{Recorded: running, Ended: Install, HasFailed: true}, RecordResult, true},
 		"NeverTwiceInABoot":  {Installer{Recorded: running, Ended: Pull}, AwaitInstaller, true},
 		"InterruptedEarlier": {Installer{Recorded: lost, Ended: Pull}, Install, true},
-		"FellBack":           {Installer{Recorded: Installation{BootID: "earlier", Prepared: true}}, Pull, false},
-		"Postponed":          {Installer{Recorded: Installation{BootID: "now", Prepared: true}}, Resume, false},
-		"PostponedLegacy":    {Installer{Recorded: Installation{Prepared: true}, WithReboot: true}, Resume, false},
+		"FellBack":           {Installer{Recorded: Installation{Phase: phase.Installed, BootID: "earlier"}}, Pull, false},
+		"Postponed":          {Installer{Recorded: Installation{Phase: phase.Installed, BootID: "now"}}, Resume, false},
+		"PostponedLegacy":    {Installer{Recorded: Installation{Phase: phase.Pulled}, WithReboot: true}, Resume, false},
 	} {
 		tc.installer.BootID = "now"
-		if got, record := tc.installer.Next(), tc.installer.Started(); got != tc.want ||
-			record != (Installation{BootID: "now", Again: tc.again}) {
-			t.Errorf("%s: got the action %d and the record %+v, want %d", name, got, record, tc.want)
+		if got, again := tc.installer.Next(), tc.installer.IsRepetition(); got != tc.want || again != tc.again {
+			t.Errorf("%s: got the action %d, a repetition: %t, want %d", name, got, again, tc.want)
 		}
 	}
 }

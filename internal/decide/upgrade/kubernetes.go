@@ -29,7 +29,7 @@ func IsKubeletOutdated(kubelet, desired string) bool { return compat.Newer(desir
 // in that change. The machine finishes the change with its running version, because only a new change passes the preflight checks and the
 // rollout policy. A patch version does not wait, because it may be the correction that the machine needs.
 func WaitsForChange(last configure.Last, sent, desired string) bool {
-	return last.IsOpen() && !last.Postponed && compat.Newer(desired, sent) && !SameMinor(desired, sent)
+	return last.Phase.IsRunning() && compat.Newer(desired, sent) && !SameMinor(desired, sent)
 }
 
 // SentVersion returns the Kubernetes version for the record of a change that was rendered for the given version. A version from a manual

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -40,10 +41,12 @@ type Talos struct {
 
 // An Installation is the recorded progress of the last upgrade.
 type Installation struct {
+	// Phase is the phase that the installation has reached, even if the change has an outcome.
+	Phase phase.Change
 	// BootID is the boot in which the installer was started, or empty.
 	BootID string
-	// Prepared is true if only the reboot remains. Again is true if an installer was also started in an earlier boot.
-	Prepared, Again bool
+	// Again is true if an installer was also started in an earlier boot.
+	Again bool
 	// Ended is true if the installer has ended without a recorded result.
 	Ended bool
 	// EntryChanged reports whether an installer that has failed in the current boot has changed the default boot entry.
@@ -71,7 +74,7 @@ func Plan(f facts.Cluster, c configure.Config, t Talos, last Installation) (conf
 	boot, _ := c.BootID.Get()
 	c.Withdrawn, c.UpgradeIsDue = t.isWithdrawn(c.Last), t.IsDue()
 	if c.Last.IsOpenUpgrade() && boot != "" && last.BootID == boot {
-		if c.Last.Why != "" {
+		if last.Phase == phase.InstallFailed {
 			return t.trackFailure(c, last), nil
 		}
 		return t.track(c, c.Last.Talos, c.Last.Change, last), nil
@@ -90,7 +93,8 @@ func Plan(f facts.Cluster, c configure.Config, t Talos, last Installation) (conf
 // default boot entry is unknown, so the withdrawal is completed even if the spec has the version again.
 func (t Talos) isWithdrawn(last configure.Last) bool {
 	hasVersion := facts.Is(t.Running, last.Talos)
-	return last.IsOpen() && !t.hasBooted(last) && (last.Withdrawn || compat.Newer(last.Talos, t.Desired) || (hasVersion && !t.IsDue()))
+	return last.Phase.IsOpen() && !t.hasBooted(last) &&
+		(last.Phase == phase.Withdrawing || compat.Newer(last.Talos, t.Desired) || (hasVersion && !t.IsDue()))
 }
 
 // hasBooted reports whether the machine runs the image of the last upgrade.
@@ -105,7 +109,7 @@ func (t Talos) trackFailure(c configure.Config, last Installation) configure.Con
 	changed, known := last.EntryChanged.Get()
 	c.Withdrawn = changed || !known
 	// A rollback restores the entry before the machine reboots. It must not be repeated, and the failure is recorded after the reboot.
-	reboots := c.Withdrawn || c.Last.Withdrawn
+	reboots := c.Withdrawn || c.Last.Phase == phase.Withdrawing
 	c.Kind, c.Upgrade = configure.TalosUpgrade, configure.Upgrade{
 		Version: c.Last.Talos, Image: c.Last.Change, Prepared: reboots, IsDefaultBoot: changed, FellBack: !reboots,
 	}
@@ -114,7 +118,7 @@ func (t Talos) trackFailure(c configure.Config, last Installation) configure.Con
 
 // isChanging reports whether a configuration change is in progress. The reboot of an upgrade would lose an unsaved configuration.
 func isChanging(c configure.Config) bool {
-	return (c.Last.IsOpen() && c.Last.Talos == "") || configure.Verdict(c) == configure.Trying
+	return (c.Last.Phase.IsOpen() && c.Last.Talos == "") || configure.Verdict(c) == configure.Unsaved
 }
 
 // mayNeedCorrection reports whether a pending configuration change takes precedence, because a machine has failed with this installer.
@@ -131,7 +135,7 @@ func (t Talos) HasFailedPull(f facts.Cluster) bool {
 // unless that change was reverted and may need the new version. If Kubernetes images are missing, it waits until they are pulled, because
 // the control planes would otherwise wait for them ahead of all configuration changes.
 func (t Talos) followsFailedPull(f facts.Cluster, c configure.Config) bool {
-	mayRepair := facts.Is(c.Active, false) && (!c.Last.Reverted || c.Last.Change != c.Change)
+	mayRepair := facts.Is(c.Active, false) && !c.Last.HasFailed(c.Change)
 	return c.KeepsKubernetes && !c.Last.IsOpenUpgrade() && (mayRepair || !t.HasFailedPull(f))
 }
 
@@ -155,20 +159,21 @@ func CheckEtcdArgs(running, desired string, experimental []string) error {
 }
 
 // isCanceled reports whether a rollback has withdrawn an upgrade that had not failed.
-func isCanceled(last configure.Last) bool { return last.Withdrawn && last.Why == "" }
+func isCanceled(last configure.Last) bool { return last.Phase == phase.Withdrawing && last.Why == "" }
 
 // track returns c as an upgrade to a version, with the progress of that upgrade.
 func (t Talos) track(c configure.Config, version, image string, last Installation) configure.Config {
 	running, _ := t.Running.Get()
 	boot, _ := c.BootID.Get()
-	recorded, sameBoot := c.Last.IsOpen() && c.Last.Change == image, last.BootID == boot
-	installed := (last.Prepared && last.BootID == "") || (sameBoot && (last.Prepared || last.Ended))
+	recorded, sameBoot := c.Last.Phase.IsOpen() && c.Last.Change == image, last.BootID == boot
+	isDone := last.Phase.NeedsOnlyReboot()
+	installed := last.Phase == phase.Pulled || (sameBoot && (isDone || last.Ended))
 	withReboot := compat.UpgradesWithReboot(running) || t.LosesKernelArgs
 	c.Kind, c.Upgrade = configure.TalosUpgrade, configure.Upgrade{
 		Version: version, Image: image, WithReboot: withReboot,
 		Prepared:      recorded && installed,
-		IsDefaultBoot: last.Prepared && sameBoot && !withReboot,
-		FellBack:      recorded && last.BootID != "" && !sameBoot && (last.Prepared || last.Again) && !isCanceled(c.Last),
+		IsDefaultBoot: isDone && sameBoot && !withReboot,
+		FellBack:      recorded && last.BootID != "" && !sameBoot && (isDone || last.Again) && !isCanceled(c.Last),
 		Irreversible:  !c.Withdrawn && compat.ChangesEtcd(running, version),
 	}
 	return c

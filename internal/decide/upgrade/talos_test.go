@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
@@ -25,24 +26,24 @@ type planInput struct {
 func TestPlan(t *testing.T) {
 	recorded := func(last Installation, changes ...func(*planInput)) func(*planInput) {
 		return func(in *planInput) {
-			in.config.Last, in.last = configure.Last{Change: "image", Talos: newer}, last
+			in.config.Last, in.last = configure.Last{Phase: phase.Installed, Change: "image", Talos: newer}, last
 			for _, change := range changes {
 				change(in)
 			}
 		}
 	}
-	rolledBack := func(in *planInput) { in.config.Last.Withdrawn = true }
+	rolledBack := func(in *planInput) { in.config.Last.Phase = phase.Withdrawing }
 	pullFailed := func(in *planInput) {
 		in.config.KeepsKubernetes, in.facts.Machines = true, []facts.Machine{{Config: facts.Config{PullFailed: "image"}}}
 	}
-	failed := func(in *planInput) { in.config.Last.Why = "no space left" }
+	failed := func(in *planInput) { in.config.Last.Why, in.last.Phase = "no space left", phase.InstallFailed }
 	installed := func(changed facts.Known[bool]) Installation {
-		return Installation{BootID: "boot", Prepared: true, EntryChanged: changed}
+		return Installation{Phase: phase.Installed, BootID: "boot", EntryChanged: changed}
 	}
 	otherSchematic := func(desired string) func(*planInput) {
 		return func(in *planInput) {
-			in.config.Last = configure.Last{Change: "factory.example.org/installer/" + strings.Repeat("a", 64) + ":" + current, Talos: current}
-			in.talos.Desired, in.talos.DesiredSchematic, in.last = current, desired, Installation{BootID: "boot", Prepared: true}
+			in.config.Last = configure.Last{Phase: phase.Installed, Change: "factory.example.org/installer/" + strings.Repeat("a", 64) + ":" + current, Talos: current}
+			in.talos.Desired, in.talos.DesiredSchematic, in.last = current, desired, Installation{Phase: phase.Installed, BootID: "boot"}
 		}
 	}
 	drifted := func(in *planInput) { in.config.Active = facts.Of(false) }
@@ -55,7 +56,7 @@ func TestPlan(t *testing.T) {
 		"UnknownConfig":   {func(in *planInput) { in.config.Active = facts.Known[bool]{} }, ""},
 		"UnknownVersion":  {func(in *planInput) { in.talos.Running = facts.Known[string]{} }, ""},
 		"NoDowngrade":     {func(in *planInput) { in.talos.Desired = older }, ""},
-		"OpenChangeFirst": {func(in *planInput) { in.config.Last.Change = "c1" }, ""},
+		"OpenChangeFirst": {func(in *planInput) { in.config.Last.Phase = phase.Staged }, ""},
 		"UnsavedConfig":   {func(in *planInput) { in.config.Persistent = facts.Of(false) }, ""},
 		"CorrectionFirst": {func(in *planInput) {
 			drifted(in)
@@ -66,14 +67,14 @@ func TestPlan(t *testing.T) {
 		"PullAgainAfterRevert": {func(in *planInput) {
 			drifted(in)
 			pullFailed(in)
-			in.config.Change, in.config.Last = "c1", configure.Last{Change: "c1", Reverted: true}
+			in.config.Change, in.config.Last = "c1", configure.Last{Phase: phase.Reverted, Change: "c1"}
 		}, newer + " one-way"},
 		"KubernetesPullFirst": {func(in *planInput) { in.config.KeepsKubernetes = true }, ""},
 		"RequestedAgainAfterRollback": {
-			recorded(Installation{BootID: "earlier", Prepared: true}, rolledBack), newer + " one-way",
+			recorded(Installation{Phase: phase.Installed, BootID: "earlier"}, rolledBack), newer + " one-way",
 		},
 		"RequestedAgainDuringRollback": {
-			recorded(Installation{BootID: "boot", Prepared: true}, rolledBack), newer + " default prepared withdrawn",
+			recorded(Installation{Phase: phase.Installed, BootID: "boot"}, rolledBack), newer + " default prepared withdrawn",
 		},
 		"Schematic":            {func(in *planInput) { in.talos.Desired, in.talos.DesiredSchematic = current, "other" }, current},
 		"Legacy":               {func(in *planInput) { in.talos.Running, in.talos.Desired = facts.Of(older), current }, current + " with-reboot"},
@@ -81,21 +82,21 @@ func TestPlan(t *testing.T) {
 		"WrongPlatform":        {func(in *planInput) { in.talos.ImageErr = errors.New("not for aws") }, "error: not for aws"},
 		"ExperimentalArgs":     {func(in *planInput) { in.talos.ExperimentalEtcdArgs = []string{"b", "a", "b"} }, "error: start with a, b."},
 		"TwoMinors":            {func(in *planInput) { in.talos.Running = facts.Of(older) }, "error: one minor version at a time"},
-		"Installing":           {recorded(Installation{BootID: "boot"}), newer + " one-way"},
-		"EndedUnobserved":      {recorded(Installation{BootID: "boot", Ended: true}), newer + " one-way prepared"},
-		"Installed":            {recorded(Installation{BootID: "boot", Prepared: true}), newer + " default one-way prepared"},
-		"FellBack":             {recorded(Installation{BootID: "earlier", Prepared: true}), newer + " fell-back one-way"},
-		"Interrupted":          {recorded(Installation{BootID: "earlier"}), newer + " one-way"},
-		"InterruptedTwice":     {recorded(Installation{BootID: "earlier", Again: true}), newer + " fell-back one-way"},
+		"Installing":           {recorded(Installation{Phase: phase.Installing, BootID: "boot"}), newer + " one-way"},
+		"EndedUnobserved":      {recorded(Installation{Phase: phase.Installing, BootID: "boot", Ended: true}), newer + " one-way prepared"},
+		"Installed":            {recorded(Installation{Phase: phase.Installed, BootID: "boot"}), newer + " default one-way prepared"},
+		"FellBack":             {recorded(Installation{Phase: phase.Installed, BootID: "earlier"}), newer + " fell-back one-way"},
+		"Interrupted":          {recorded(Installation{Phase: phase.Installing, BootID: "earlier"}), newer + " one-way"},
+		"InterruptedTwice":     {recorded(Installation{Phase: phase.Installing, BootID: "earlier", Again: true}), newer + " fell-back one-way"},
 		"FailedEarly":          {recorded(installed(facts.Of(false)), failed), newer + " fell-back"},
 		"FailedLate":           {recorded(installed(facts.Of(true)), failed), newer + " default prepared withdrawn"},
 		"FailedWithGRUB":       {recorded(installed(facts.Unknown[bool]("GRUB")), failed), newer + " prepared withdrawn"},
 		"FailedAndRollingBack": {recorded(installed(facts.Of(false)), failed, rolledBack), newer + " prepared"},
-		"FailedAndRolledBack":  {recorded(Installation{BootID: "earlier", Prepared: true}, failed, rolledBack), newer + " fell-back one-way"},
+		"FailedAndRolledBack":  {recorded(Installation{Phase: phase.Installed, BootID: "earlier"}, failed, rolledBack), newer + " fell-back one-way"},
 		"SchematicInstalled":   {otherSchematic("new"), current + " default prepared"},
 		"SchematicWithdrawn":   {otherSchematic(""), current + " default prepared withdrawn"},
 		"Withdrawn": {
-			recorded(Installation{BootID: "boot", Prepared: true}, func(in *planInput) { in.talos.Desired = current }),
+			recorded(Installation{Phase: phase.Installed, BootID: "boot"}, func(in *planInput) { in.talos.Desired = current }),
 			newer + " default prepared withdrawn",
 		},
 	} {
@@ -141,9 +142,9 @@ func TestReplacedBootEntry(t *testing.T) {
 		want    bool
 	}{
 		"NotStarted":     {newer, Installation{}, false},
-		"FellBack":       {newer, Installation{BootID: "earlier"}, true},
-		"Booted":         {current, Installation{BootID: "earlier", Prepared: true}, false},
-		"OtherSchematic": {current, Installation{BootID: "boot"}, true},
+		"FellBack":       {newer, Installation{Phase: phase.Installing, BootID: "earlier"}, true},
+		"Booted":         {current, Installation{Phase: phase.Installed, BootID: "earlier"}, false},
+		"OtherSchematic": {current, Installation{Phase: phase.Installing, BootID: "boot"}, true},
 	} {
 		if got := ReplacedBootEntry(tc.version, tc.last, facts.Live{TalosVersion: facts.Of(current), BootID: facts.Of("boot")}); got != tc.want {
 			t.Errorf("%s: got %t", name, got)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rollout"
@@ -151,11 +152,11 @@ func TestWaitsForChange(t *testing.T) {
 		sent string
 		want bool
 	}{
-		"InProgress":       {configure.Last{Change: "a"}, "v1.35.4", true},
-		"Finished":         {configure.Last{Change: "a", Kept: true}, "v1.35.4", false},
-		"Postponed":        {configure.Last{Change: "a", Postponed: true}, "v1.35.4", false},
-		"PatchCorrection":  {configure.Last{Change: "a"}, "v1.36.0", false},
-		"RecordHasNoField": {configure.Last{Change: "a"}, "", false},
+		"InProgress":       {configure.Last{Phase: phase.Tried, Change: "a"}, "v1.35.4", true},
+		"Finished":         {configure.Last{Phase: phase.Kept, Change: "a"}, "v1.35.4", false},
+		"Postponed":        {configure.Last{Phase: phase.Postponed, Change: "a"}, "v1.35.4", false},
+		"PatchCorrection":  {configure.Last{Phase: phase.Tried, Change: "a"}, "v1.36.0", false},
+		"RecordHasNoField": {configure.Last{Phase: phase.Tried, Change: "a"}, "", false},
 	} {
 		if got := WaitsForChange(tc.last, tc.sent, "v1.36.1"); got != tc.want {
 			t.Errorf("%s: got %t, want %t", name, got, tc.want)

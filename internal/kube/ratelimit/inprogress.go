@@ -38,7 +38,7 @@ func isMachineInProgress(m *v1alpha1.TalosMachine) bool {
 		return true
 	}
 	change, err := m.ChangeRecord()
-	if err != nil || change.Change != "" && change.Outcome == "" {
+	if err != nil || change.Phase().IsRunning() {
 		return true
 	}
 	// A machine that has committed its change stays urgent until it releases the lock. The reason is also checked, because thousands of

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/maesh/provider-ichor/apis/phase"
+	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
@@ -26,14 +28,14 @@ func (c *comparison) compareDisk(context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot compare the configuration on disk: %w", err)
 	}
-	if config.Persistent = facts.Of(persistent.Equal); !c.record.Tried {
+	if config.Persistent = facts.Of(persistent.Equal); config.Last.Phase != phase.Tried {
 		return nil
 	}
 	running, err := machineconfig.Compare(c.actual.Active, disk)
 	if err != nil {
 		return fmt.Errorf("cannot compare the running configuration to the one on disk: %w", err)
 	}
-	if *config = c.times.FindTry(*config, facts.Of(!running.Equal)); config.Tentative {
+	if *config = c.times.FindTry(*config, facts.Of(!running.Equal)); config.Undo == configure.ByProvider {
 		c.result.Previous = disk
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -150,20 +151,18 @@ func (d *Detector) LastChange(mg *v1alpha1.TalosMachine, drain v1alpha1.MachineD
 
 func lastChange(mg *v1alpha1.TalosMachine, r v1alpha1.ChangeRecord) configure.Last {
 	before, parts := facts.Readiness(r.NodeBefore), facts.Names(r.WorkedBefore)
-	if r.Outcome == v1alpha1.ChangeReverted && v1alpha1.IsRetried(mg.GetAnnotations(), r.Retry) {
+	if r.Phase() == phase.Reverted && v1alpha1.IsRetried(mg.GetAnnotations(), r.Retry) {
 		return configure.Last{NodeBefore: before, WorkedBefore: parts}
 	}
 	return configure.Last{
-		Change: r.Change, Kept: r.Outcome == v1alpha1.ChangeKept, Reverted: r.Outcome == v1alpha1.ChangeReverted,
-		Postponed: r.Outcome == v1alpha1.ChangePostponed, Talos: r.TalosVersion(), Why: r.Why, Started: r.Begun, With: r.With(),
-		NodeBefore: before, WorkedBefore: parts, Withdrawn: r.Withdrawn, Repeated: r.Repeated,
-		Postponements: r.Postponements, Blockers: facts.Names(r.Blockers),
+		Change: r.Change, Phase: r.Phase(), Talos: r.TalosVersion(), Why: r.Why, With: r.With(), Repeated: r.Repeated,
+		NodeBefore: before, WorkedBefore: parts, Postponements: r.Postponements, Blockers: facts.Names(r.Blockers),
 	}
 }
 
 func (d *Detector) timing(mg *v1alpha1.TalosMachine, r v1alpha1.ChangeRecord, drain v1alpha1.MachineDrain) configure.Timing {
 	return configure.Timing{
-		Tried: r.Tried, SinceRecord: d.Clock.Since(r.At.Time), TryTimeout: d.TryFor, Settle: d.Settle,
+		SinceRecord: d.Clock.Since(r.At.Time), TryTimeout: d.TryFor, Settle: d.Settle,
 		DrainTimeout: eviction.Timeout(mg.Spec.ForProvider.Drain, drain),
 	}
 }

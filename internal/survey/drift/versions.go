@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -30,7 +31,7 @@ func (s Subject) talosBuild() upgrade.Talos {
 
 // InstallationOf returns the progress of the upgrade in a change record.
 func InstallationOf(r v1alpha1.ChangeRecord) upgrade.Installation {
-	return upgrade.Installation{BootID: r.BootID, Prepared: r.Prepared, Again: r.Again}
+	return upgrade.Installation{Phase: r.Reached(), BootID: r.BootID, Again: r.Again}
 }
 
 // planUpgrade reads the remaining inputs of upgrade.Plan.
@@ -44,9 +45,9 @@ func (c *comparison) planUpgrade(ctx context.Context) (err error) {
 	}
 	switch {
 	case !config.Active.IsKnown() || !config.Last.IsOpenUpgrade() || !facts.Is(config.BootID, last.BootID):
-	case config.Last.Why != "":
+	case last.Phase == phase.InstallFailed:
 		last.EntryChanged, err = c.entryChanged(ctx)
-	case !last.Prepared:
+	case last.Phase == phase.Installing:
 		last.Ended, err = c.installerEnded(ctx)
 	}
 	if err != nil {

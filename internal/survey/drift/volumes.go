@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/volume"
@@ -22,7 +23,7 @@ const keyTestValidity = 24 * time.Hour
 // is not enough: Talos accepts settings that do not match an existing volume.
 func (c *comparison) readVolumes(ctx context.Context) error {
 	config, record := &c.result.Config, c.Machine.KeyRecord()
-	verifiesKeys := len(record.Changed) > 0 && config.Last.IsOpen()
+	verifiesKeys := len(record.Changed) > 0 && config.Last.Phase.IsOpen()
 	if configure.Verdict(*config) == configure.InSync && !verifiesKeys && !record.Failed { // Only this read can end a failure.
 		return nil
 	}
@@ -48,8 +49,8 @@ func (c *comparison) readVolumes(ctx context.Context) error {
 			config.Keys.EnrolledIn = record.EnrolledIn
 		}
 	}
-	if verifiesKeys && !c.record.Tried && !c.record.Begun { // The confirmation of a try would skip the verification.
-		config.NeedsReboot = facts.Of(true)
+	if verifiesKeys && !slices.Contains([]phase.Change{phase.Tried, phase.Draining}, c.record.Reached()) {
+		config.NeedsReboot = facts.Of(true) // The confirmation of a try would skip the verification.
 	}
 	return nil
 }

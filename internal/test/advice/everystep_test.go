@@ -155,7 +155,7 @@ func holds(info *clusterlock.Info, name string) bool {
 func (w *world) hasOpenChange(machine string) bool {
 	record, err := w.machine(machine).ChangeRecord()
 	w.must(err)
-	return record.Change != "" && record.Outcome == "" && !record.Begun
+	return record.Phase().IsSent()
 }
 
 func (w *world) replaceDead(victim string) {

@@ -118,9 +118,11 @@ var proofs = []row{
 	{"internal/decide/step.Target.Act", []string{
 		"internal/decide/bootstrap.selectTarget",
 		"internal/decide/configure.change.confirm",
+		"internal/decide/configure.change.install",
 		"internal/decide/configure.change.postpone",
 		"internal/decide/configure.change.recordFallback",
 		"internal/decide/configure.change.recordRevert",
+		"internal/decide/configure.change.restartDrainTimer",
 		"internal/decide/configure.change.revertStaleTry",
 		"internal/decide/configure.change.stage",
 		"internal/decide/configure.change.openWithRunningKeys",

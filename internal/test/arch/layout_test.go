@@ -34,12 +34,12 @@ var (
 
 // layout lists the allowed imports of each package in docs/development/architecture.md, so that a new dependency appears in review.
 var layout = map[string]layer{
-	"apis/v1alpha1": {never: both(noTalosAPI, noReconcile)},
+	"apis/v1alpha1": {imports: []string{"apis/phase"}, never: both(noTalosAPI, noReconcile)},
 
 	"apis/reasons": {never: both(noTalosAPI, noKubernetes)},
 	"internal/decide/configure": {
 		imports: []string{
-			"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/gate", "internal/decide/guard",
+			"apis/phase", "apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/gate", "internal/decide/guard",
 			"internal/decide/reboot", "internal/decide/rollout", "internal/decide/step", "internal/decide/volume",
 		},
 	},
@@ -67,9 +67,11 @@ var layout = map[string]layer{
 	"internal/decide/etcd":      {imports: []string{"internal/decide/facts"}},
 	"internal/decide/gate":      {imports: []string{"apis/reasons", "internal/decide/facts"}},
 	"internal/migrate": {imports: []string{
-		"apis/reasons", "apis/v1alpha1", "internal/connect", "internal/decide/configure", "internal/kube/optimistic",
+		"apis/phase", "apis/reasons", "apis/v1alpha1", "internal/connect", "internal/decide/configure", "internal/kube/optimistic",
 		"internal/talos/machineconfig",
 	}},
+	"apis/phase":                 {},
+	"internal/decide/checkpoint": {imports: []string{"internal/decide/etcd", "internal/decide/facts", "internal/decide/guard"}},
 	"internal/decide/guard": {imports: []string{
 		"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/gate",
 	}},
@@ -108,14 +110,14 @@ var layout = map[string]layer{
 	"internal/decide/install": {imports: []string{"internal/decide/etcd", "internal/decide/facts"}},
 	"internal/decide/upgrade": {
 		imports: []string{
-			"internal/compat", "internal/decide/configure", "internal/decide/facts", "internal/decide/guard", "internal/decide/installer",
-			"internal/decide/rollout", "internal/decide/step",
+			"apis/phase", "internal/compat", "internal/decide/configure", "internal/decide/facts", "internal/decide/guard",
+			"internal/decide/installer", "internal/decide/rollout", "internal/decide/step",
 		},
 	},
 	"internal/decide/rejoin": {
 		imports: []string{
-			"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/step",
-			"internal/decide/volume",
+			"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/gate", "internal/decide/guard",
+			"internal/decide/step", "internal/decide/volume",
 		},
 	},
 	"internal/decide/removal": {
@@ -127,17 +129,17 @@ var layout = map[string]layer{
 
 	"internal/survey": {
 		imports: []string{
-			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/connect", "internal/decide/facts",
-			"internal/decide/identity", "internal/decide/installer", "internal/decide/machinepolicy", "internal/decide/rotation",
-			"internal/decide/upgrade", "internal/decide/volume", "internal/eviction", "internal/identify", "internal/imagefactory",
-			"internal/kube/consistent", "internal/quota", "internal/spec", "internal/talos", "internal/talos/address",
-			"internal/talos/machineconfig",
+			"apis/phase", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/connect", "internal/decide/checkpoint",
+			"internal/decide/facts", "internal/decide/identity", "internal/decide/installer", "internal/decide/machinepolicy",
+			"internal/decide/rotation", "internal/decide/upgrade", "internal/decide/volume", "internal/eviction", "internal/identify",
+			"internal/imagefactory", "internal/kube/consistent", "internal/quota", "internal/spec", "internal/talos",
+			"internal/talos/address", "internal/talos/machineconfig",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
 	"internal/act": {
 		imports: []string{
-			"apis/reasons", "apis/v1alpha1", "internal/decide/facts", "internal/decide/guard", "internal/decide/step",
+			"apis/phase", "apis/reasons", "apis/v1alpha1", "internal/decide/facts", "internal/decide/guard", "internal/decide/step",
 			"internal/decide/upgrade", "internal/decide/volume", "internal/eviction", "internal/kube/optimistic", "internal/spec",
 			"internal/talos",
 		},
@@ -257,9 +259,9 @@ var layout = map[string]layer{
 	"internal/controller/taloscluster": {
 		imports: []string{
 			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/agefile", "internal/connect", "internal/controller/idle",
-			"internal/controller/wiring", "internal/decide/bootstrap", "internal/decide/deleteguard", "internal/decide/etcd",
-			"internal/decide/facts", "internal/decide/guard", "internal/decide/install", "internal/decide/restore",
-			"internal/decide/rollout", "internal/decide/step", "internal/decide/upgrade", "internal/disruption",
+			"internal/controller/wiring", "internal/decide/bootstrap", "internal/decide/checkpoint", "internal/decide/deleteguard",
+			"internal/decide/etcd", "internal/decide/facts", "internal/decide/gate", "internal/decide/guard", "internal/decide/install",
+			"internal/decide/restore", "internal/decide/rollout", "internal/decide/step", "internal/decide/upgrade", "internal/disruption",
 			"internal/kube/clusterlock", "internal/kube/conditions", "internal/kube/optimistic", "internal/kube/ratelimit",
 			"internal/kube/requeue", "internal/kube/shard", "internal/metrics", "internal/migrate", "internal/snapshotstore",
 			"internal/spec", "internal/survey", "internal/talos/machineconfig",
@@ -268,7 +270,7 @@ var layout = map[string]layer{
 	},
 	"internal/controller/talosmachine": {
 		imports: []string{
-			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/act", "internal/connect",
+			"apis/phase", "apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/act", "internal/connect",
 			"internal/controller/talosmachine/status", "internal/controller/talosmachine/watch", "internal/controller/wiring",
 			"internal/decide/configure", "internal/decide/facts", "internal/decide/guard", "internal/decide/identity",
 			"internal/decide/install", "internal/decide/machinepolicy", "internal/decide/rejoin", "internal/decide/removal",
@@ -307,9 +309,10 @@ var layout = map[string]layer{
 	"internal/kube/optimistic": {never: noTalosAPI},
 	"internal/survey/drift": {
 		imports: []string{
-			"apis/v1alpha1", "internal/decide/configure", "internal/decide/facts", "internal/decide/installer", "internal/decide/link",
-			"internal/decide/rules", "internal/decide/step", "internal/decide/upgrade", "internal/decide/volume", "internal/eviction",
-			"internal/spec", "internal/survey", "internal/talos", "internal/talos/address", "internal/talos/machineconfig",
+			"apis/phase", "apis/v1alpha1", "internal/decide/configure", "internal/decide/facts", "internal/decide/installer",
+			"internal/decide/link", "internal/decide/rules", "internal/decide/step", "internal/decide/upgrade", "internal/decide/volume",
+			"internal/eviction", "internal/spec", "internal/survey", "internal/talos", "internal/talos/address",
+			"internal/talos/machineconfig",
 		},
 		never: noTalosAPI,
 	},
@@ -647,9 +650,9 @@ func importPath(i *ast.ImportSpec) string {
 
 // pure are the packages of the standard library that decisions are made of. depguard has the same list and sees direct
 // imports only.
-var pure = []string{"cmp", "errors", "fmt", "maps", "net/netip", "slices", "strings", "time"}
+var pure = []string{"cmp", "crypto/sha256", "errors", "fmt", "maps", "net/netip", "slices", "strings", "time"}
 
-// impureDecisions finds imports of decide other than decide itself, the reasons, the version tables of compat, and the pure packages.
+// impureDecisions finds imports of decide other than decide itself, the phases and reasons, compat, and the pure packages.
 // A decision therefore cannot read a clock, a network or a log.
 func impureDecisions(t *tree) []problem {
 	const decide = module + "/internal/decide"
@@ -661,7 +664,7 @@ func impureDecisions(t *tree) []problem {
 		for _, syntax := range p.Syntax {
 			for _, i := range syntax.Imports {
 				path := importPath(i)
-				if slices.Contains(pure, path) || within(path, decide) || path == module+"/apis/reasons" || path == module+"/internal/compat" {
+				if slices.Contains(pure, path) || within(path, decide, module+"/apis/phase", module+"/apis/reasons", module+"/internal/compat") {
 					continue
 				}
 				found = append(found, t.problem(i.Pos(), "a decision imports %s", path))

@@ -12,6 +12,7 @@ var provers = map[string]bool{
 	"internal/act.Actor.checkBeforeReboot":   true,
 	"internal/decide/step.Permit.Check":      true,
 	// Their callers demand the rest, where it is needed at all.
+	"internal/act.verifyIdentity internal/act.WriteCheckpoint":        true,
 	"internal/act.verifyIdentity internal/act.applyConfig":            true,
 	"internal/act.verifyIdentity internal/act.Actor.startInstallCall": true,
 }

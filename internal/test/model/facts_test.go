@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
@@ -255,7 +256,9 @@ func (m *machine) configOf(underway bool) configure.Config {
 		Persistent: facts.Of(m.config == inSync || m.config == staged),
 	}
 	if m.config == tried {
-		c.Last, c.Trying = configure.Last{Change: "a change"}, underway
+		if c.Last = (configure.Last{Phase: phase.Tried, Change: "a change"}); underway {
+			c.Timer = configure.TryRunning
+		}
 	}
 	c.NeedsReboot = facts.Of(m.config == needsReboot || m.config == staged)
 	return c

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	decision "github.com/maesh/provider-ichor/internal/decide/step"
@@ -182,18 +183,25 @@ func (d combinations) config(w *healthyCluster, i uint8) configure.Config {
 	rendered := d.rendered(w, i)
 	next := rendered &^ m.running & configChanges
 	c := configure.Config{
-		BootID: facts.Of(firstBoot), Change: next.name(), Underway: w.holder == i+1, Overdue: m.overdue,
+		BootID: facts.Of(firstBoot), Change: next.name(), Underway: w.holder == i+1,
 		Active: facts.Of(next == 0), Persistent: facts.Of(m.disk&configChanges == rendered&configChanges),
 		NeedsReboot: facts.Of(next&rebootChange != 0), Drain: next&kubeletUpgrade != 0,
-		Trying: m.open && m.tried, Tentative: m.open && m.tried && m.running != m.disk, KeepsKubernetes: d.keepsKubernetes(w, i),
-		Last: m.lastChange(),
+		KeepsKubernetes: d.keepsKubernetes(w, i), Last: m.lastChange(),
+	}
+	if m.overdue {
+		c.Timer = configure.Overdue
+	}
+	if m.open && m.tried {
+		if c.Timer = configure.TryRunning; m.running != m.disk {
+			c.Undo = configure.ByProvider
+		}
 	}
 	if m.last == talosUpgrade {
 		c.Last.Talos = talosNames[1]
 	}
 	var last upgrade.Installation
 	if m.disk&^m.running&talosUpgrade != 0 {
-		last = upgrade.Installation{BootID: firstBoot, Prepared: true}
+		last = upgrade.Installation{Phase: phase.Installed, BootID: firstBoot}
 	}
 	var f facts.Cluster
 	if d.mirrored != 0 { // Only failed pulls matter to the plan, and the facts are the main cost of a state.
@@ -235,7 +243,7 @@ func (d combinations) reconcile(w *healthyCluster, i uint8) string {
 	change := d.nextChange(w, i, c)
 	node, _ := f.Machines[i].Node.Get()
 	m.compared = w.spec
-	m.pending = configure.Verdict(c) != configure.InSync || node.OwnCordon || node.Outdated || c.Underway || c.Last.IsOpen()
+	m.pending = configure.Verdict(c) != configure.InSync || node.OwnCordon || node.Outdated || c.Underway || c.Last.Phase.IsOpen()
 	prefetches := d.prefetches
 	if prefetches == nil {
 		prefetches = configure.CanPrefetch
@@ -329,7 +337,7 @@ func livenessMutants() []mutantSearch {
 		return configure.CanPrefetch(c, node) && !node.Outdated
 	}}
 	drain := combinations{cps: 1, workers: 1, slowDrains: 1, prefetches: func(c configure.Config, node facts.Node) bool {
-		return configure.CanPrefetch(c, node) && !c.Last.IsOpen()
+		return configure.CanPrefetch(c, node) && !c.Last.Phase.IsOpen()
 	}}
 	return []mutantSearch{
 		newSearch("a pending Node label delays the image pull", label),

@@ -1,6 +1,8 @@
 package model
 
 import (
+	"github.com/maesh/provider-ichor/apis/phase"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
@@ -59,7 +61,13 @@ func (d combinations) pull(w *healthyCluster, i uint8, kind changeSet) bool {
 }
 
 func (m healthyMachine) lastChange() configure.Last {
-	return configure.Last{Change: m.last.name(), Kept: !m.open, Started: m.begun, Postponed: m.deferred}
+	r := v1alpha1.ChangeRecord{Change: m.last.name(), Begun: m.begun, Tried: m.tried}
+	if !m.open {
+		r = r.To(phase.Kept)
+	} else if m.deferred {
+		r = r.To(phase.Postponed)
+	}
+	return configure.Last{Change: r.Change, Phase: r.Phase()}
 }
 
 func (d combinations) keepsKubernetes(w *healthyCluster, i uint8) bool {

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/maesh/provider-ichor/apis/phase"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rollout"
@@ -126,11 +128,30 @@ var changeNames = [4][4]string{
 	{"0-0", "0-1", "0-2", "0-3"}, {"1-0", "1-1", "1-2", "1-3"}, {"2-0", "2-1", "2-2", "2-3"}, {"3-0", "3-1", "3-2", "3-3"},
 }
 
+// record returns the note in the stored format, so that the product derives its phase.
+func (n note) record() v1alpha1.ChangeRecord {
+	r := v1alpha1.ChangeRecord{
+		Change: n.change.name(), Begun: n.begun, Tried: !n.begun && !n.install.talos,
+		BootID: bootNames[n.install.boot], Prepared: n.install.prepared,
+	}
+	if n.install.talos {
+		r.Talos = talosNames[n.change.to]
+	}
+	switch n.is {
+	case kept:
+		return r.To(phase.Kept)
+	case reverted:
+		return r.To(phase.Reverted)
+	default:
+		return r
+	}
+}
+
 func (n note) last() configure.Last {
 	if n.is == reverted && n.pardoned {
 		return configure.Last{}
 	}
-	l := configure.Last{Change: n.change.name(), Kept: n.is == kept, Reverted: n.is == reverted, Started: n.begun}
+	l := configure.Last{Change: n.change.name(), Phase: n.record().Phase()}
 	if n.install.talos {
 		l.Talos = talosNames[n.change.to]
 	}
@@ -143,7 +164,7 @@ var elapsed = [...]time.Duration{keeps: time.Minute, begun: 0, shows: time.Minut
 // config is what Observe says of a configuration.
 func (g *glimpse) config() configure.Config {
 	last := g.note.last()
-	t := configure.Timing{Tried: !last.Started && last.Talos == "", TryTimeout: 5 * time.Minute, DrainTimeout: time.Hour, Settle: time.Second}
+	t := configure.Timing{TryTimeout: 5 * time.Minute, DrainTimeout: time.Hour, Settle: time.Second}
 	if t.SinceLock = elapsed[g.age]; g.ours {
 		t.SinceRecord = elapsed[g.age]
 	} else {
@@ -171,7 +192,7 @@ func (g *glimpse) status() uint8 {
 	c := g.config()
 	switch configure.Verdict(c) {
 	case configure.InSync:
-		if (c.Underway || c.Last.IsOpen() || g.cordoned) && !g.finished {
+		if (c.Underway || c.Last.Phase.IsOpen() || g.cordoned) && !g.finished {
 			return pending
 		}
 		return same

@@ -15,7 +15,7 @@ func (d rollouts) look(w rolling, r, i uint8, f func(move[rolling])) {
 	if w.machines[i].upgrade.call == calls { // Nothing else is done to the machine meanwhile.
 		return
 	}
-	if g.answers && g.change == (change{}) && !g.ours && !g.cordoned && !last.IsOpen() && !g.hidden {
+	if g.answers && g.change == (change{}) && !g.ours && !g.cordoned && !last.Phase.IsOpen() && !g.hidden {
 		d.tell(&n, r, i, g)
 		if broken := d.checkSaved(&w.machines[i]); n != w || broken != (violation{}) {
 			f(move[rolling]{to: n, did: d.rolls("sees that %s runs what is declared", i, r), class: product, broken: broken})
@@ -207,7 +207,7 @@ func (x *doing) change() {
 		x.writes("writes down that %s is drained for a change", tells, note{fate: fate{change: x.pass.seen.change}, begun: true})
 	case notesKept:
 		switch {
-		case !is.last().IsOpen():
+		case !is.last().Phase.IsOpen():
 		case is.begun || is.change.to != x.pass.seen.runs:
 			is = note{} // The machine does not run that change.
 		default:

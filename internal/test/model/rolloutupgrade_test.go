@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
@@ -160,12 +161,14 @@ func (g *glimpse) planUpgrade() (configure.Config, change) {
 		c.Last.Talos = names[g.note.change.to]
 	}
 	t := upgrade.Talos{Running: facts.Of(names[g.runs]), Desired: names[g.declared], Image: change{to: g.declared}.name()}
-	last := upgrade.Installation{BootID: bootNames[is.boot], Prepared: is.prepared, Again: is.again, Ended: is.old && !g.remembers}
+	last := upgrade.Installation{Phase: g.note.record().Reached(), BootID: bootNames[is.boot], Again: is.again, Ended: is.old && !g.remembers}
 	switch {
 	case g.broken == abandonsInstall && g.note.change.to != g.declared:
-		last.BootID = ""
+		if last.BootID = ""; is.prepared {
+			last.Phase = phase.Pulled
+		}
 	case g.broken == missesFallback && is.boot == earlierBoot:
-		last.Prepared, last.Again = false, false
+		last.Phase, last.Again = phase.Installing, false
 	}
 	c, err := upgrade.Plan(facts.Cluster{}, c, t, last)
 	if err != nil {
@@ -288,7 +291,7 @@ func (x *doing) install() {
 	is, was := note{fate: fate{change: seen.change}, install: installation{talos: true}}, seen.note.install
 	i := upgrade.Installer{BootID: firstBoot, WithReboot: x.legacy}
 	if seen.note.change == seen.change && (x.broken != installsBlindly || was.boot != thisBoot) {
-		i.Recorded = upgrade.Installation{BootID: bootNames[was.boot], Prepared: was.prepared}
+		i.Recorded = upgrade.Installation{Phase: seen.note.record().Reached(), BootID: bootNames[was.boot]}
 	}
 	if m.upgrade.call == pulled {
 		i.Ended = upgrade.Pull
@@ -311,7 +314,7 @@ func (x *doing) install() {
 		is.install.prepared, is.install.boot = true, was.boot
 		x.writes("keeps the installation of %s", tells, is)
 	case upgrade.Install:
-		is.install.boot, is.install.again = thisBoot, i.Started().Again
+		is.install.boot, is.install.again = thisBoot, i.IsRepetition()
 		x.writes("writes down that %s is sent an installer", sendsInstaller, is)
 	}
 }
