@@ -15,7 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
@@ -49,9 +49,9 @@ func must[T any](value T, err error) T {
 }
 
 func TestUnfinishedRotation(t *testing.T) {
-	b := must(machineconfig.NewBundle("v1.13.9"))
-	for stored, want := range map[machineconfig.RotationPhase]string{"Accept": "Accept false", "Swap": "Accept false", "Drop": "Swap true"} {
-		r := must(b.NewRotation(machineconfig.TalosCA))
+	b := must(pki.NewBundle("v1.13.9"))
+	for stored, want := range map[pki.RotationPhase]string{"Accept": "Accept false", "Swap": "Accept false", "Drop": "Swap true"} {
+		r := must(b.NewRotation(pki.TalosCA))
 		r.Phase = stored
 		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: connect.PKISecretName("prod")}, Data: map[string][]byte{
 			connect.PKISecretKey: must(b.Marshal()), connect.PKIRotationKey: bytes.Replace(must(r.Marshal()), []byte("verified: true\n"), nil, 1),

@@ -12,7 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // awaitUncheckedTries waits until Talos has reverted each try without a digest. Its release did not check changes of encryption keys, and
@@ -21,7 +21,7 @@ func awaitUncheckedTries(_ context.Context, s *stored) error {
 	for _, m := range s.machines {
 		r, _ := m.ChangeRecord() // The controller reports an invalid record.
 		t := configure.Timing{SinceRecord: s.Clock.Since(r.At.Time), TryTimeout: s.TryFor}
-		if r.Phase() == phase.Tried && r.Digest == "" && t.MayRevert() {
+		if r.Reached() == phase.Tried && r.Digest == "" && t.MayRevert() {
 			return fmt.Errorf("%s runs a configuration in try mode from the previous provider. Resumes automatically when Talos has "+
 				"reverted it, about %s after it was applied", m.GetName(), s.TryFor.Round(time.Second))
 		}
@@ -68,7 +68,7 @@ func repeatRotationPhase(ctx context.Context, s *stored) error {
 	if len(text) == 0 || bytes.Contains(text, []byte("verified:")) {
 		return nil
 	}
-	b, err := machineconfig.ParseBundle(s.pki.Data[connect.PKISecretKey])
+	b, err := pki.ParseBundle(s.pki.Data[connect.PKISecretKey])
 	if err == nil {
 		b, err = b.WithRotation(text)
 	}
@@ -76,10 +76,10 @@ func repeatRotationPhase(ctx context.Context, s *stored) error {
 		return err
 	}
 	r, after := b.Rotation(), s.pki.DeepCopy()
-	if r.Phase == machineconfig.RotationDrop {
-		r.Phase = machineconfig.RotationSwap
+	if r.Phase == pki.RotationDrop {
+		r.Phase = pki.RotationSwap
 	} else {
-		r.Phase = machineconfig.RotationAccept
+		r.Phase = pki.RotationAccept
 	}
 	if after.Data[connect.PKIRotationKey], err = r.Marshal(); err != nil {
 		return err

@@ -46,47 +46,47 @@ type gate struct {
 // gates lists everything that stops work on a whole cluster. The first closed gate is reported.
 var gates = []gate{
 	{
-		^Work(0), reasons.RolloutStopped, func(p facts.RolloutPolicy) string { return p.RestoreHold },
-		"All work is stopped, because the resources of TalosCluster %[1]s are older than its machines, as after a restore. Apply the " +
+		stops: ^Work(0), reason: reasons.RolloutStopped, cause: func(p facts.RolloutPolicy) string { return p.RestoreHold },
+		message: "All work is stopped, because the resources of TalosCluster %[1]s are older than its machines, as after a restore. Apply the " +
 			"current manifests, and delete operations that must not run again. Then review ichorctl status, and set the annotation " +
 			"ichor.maesh.dev/accept-checkpoint of the TalosCluster to %[2]s",
 	},
 	{
-		Change | Send, reasons.RolloutStopped, func(p facts.RolloutPolicy) string { return p.UpgradeHold },
-		"The rollout is stopped, because an earlier provider version treated the machines differently: %[2]s. " +
+		stops: Change | Send, reason: reasons.RolloutStopped, cause: func(p facts.RolloutPolicy) string { return p.UpgradeHold },
+		message: "The rollout is stopped, because an earlier provider version treated the machines differently: %[2]s. " +
 			"Review status.atProvider.config and status.atProvider.schematic of each TalosMachine. To continue, set the annotation " +
 			"ichor.maesh.dev/retry of TalosCluster %[1]s to a new value",
 	},
 	{
-		Change | Disruption, reasons.RolloutPaused, func(p facts.RolloutPolicy) string { return p.Paused },
-		"TalosCluster %[1]s is paused: %[2]s. Resumes automatically when spec.forProvider.rollout.paused is removed",
+		stops: Change | Disruption, reason: reasons.RolloutPaused, cause: func(p facts.RolloutPolicy) string { return p.Paused },
+		message: "TalosCluster %[1]s is paused: %[2]s. Resumes automatically when spec.forProvider.rollout.paused is removed",
 	},
 	{
-		Change | Disruption | Recovery, reasons.RolloutPaused, func(p facts.RolloutPolicy) string { return p.Suspended },
-		"%[2]s is paused, so no new disruption starts. Remove its crossplane.io/paused annotation",
+		stops: Change | Disruption | Recovery, reason: reasons.RolloutPaused, cause: func(p facts.RolloutPolicy) string { return p.Suspended },
+		message: "%[2]s is paused, so no new disruption starts. Remove its crossplane.io/paused annotation",
 	},
 	{
-		ChangeInService, reasons.OutsideWindow, func(p facts.RolloutPolicy) string { return p.WindowClosed },
-		"Changes start only within spec.forProvider.rollout.windows of TalosCluster %[1]s. %[2]s. Resumes automatically when a window opens",
+		stops: ChangeInService, reason: reasons.OutsideWindow, cause: func(p facts.RolloutPolicy) string { return p.WindowClosed },
+		message: "Changes start only within spec.forProvider.rollout.windows of TalosCluster %[1]s. %[2]s. Resumes automatically when a window opens",
 	},
 	{
-		ChangeInService, reasons.CheckUnmet, func(p facts.RolloutPolicy) string { return p.UnmetCheck },
-		"Changes start only when spec.forProvider.rollout.checks of TalosCluster %[1]s pass: %[2]s. Resumes automatically when the checks pass",
+		stops: ChangeInService, reason: reasons.CheckUnmet, cause: func(p facts.RolloutPolicy) string { return p.UnmetCheck },
+		message: "Changes start only when spec.forProvider.rollout.checks of TalosCluster %[1]s pass: %[2]s. Resumes automatically when the checks pass",
 	},
 	{
-		DisruptionInService, reasons.CheckUnmet, func(p facts.RolloutPolicy) string { return p.UnmetCheck },
-		"%[3]s is not disrupted while a check in spec.forProvider.rollout.checks of TalosCluster %[1]s fails: %[2]s. Resumes " +
+		stops: DisruptionInService, reason: reasons.CheckUnmet, cause: func(p facts.RolloutPolicy) string { return p.UnmetCheck },
+		message: "%[3]s is not disrupted while a check in spec.forProvider.rollout.checks of TalosCluster %[1]s fails: %[2]s. Resumes " +
 			"automatically when the check passes. To proceed without it, remove the check",
 	},
 	{
-		ChangeInService | DisruptionInService, reasons.CheckUnmet, func(p facts.RolloutPolicy) string { return p.CheckpointUnknown },
-		"The resources of TalosCluster %[1]s may be outdated: %[2]s. Resumes automatically when a control plane is reachable",
+		stops: ChangeInService | DisruptionInService, reason: reasons.CheckUnmet, cause: func(p facts.RolloutPolicy) string { return p.CheckpointUnknown },
+		message: "The resources of TalosCluster %[1]s may be outdated: %[2]s. Resumes automatically when a control plane is reachable",
 	},
-	{VersionChange, reasons.CheckUnmet, func(p facts.RolloutPolicy) string { return p.Blocked }, preflightMessage},
-	{TalosUpgrade, reasons.CheckUnmet, func(p facts.RolloutPolicy) string { return p.TalosBlocked }, preflightMessage},
+	{stops: VersionChange, reason: reasons.CheckUnmet, cause: func(p facts.RolloutPolicy) string { return p.Blocked }, message: preflight},
+	{stops: TalosUpgrade, reason: reasons.CheckUnmet, cause: func(p facts.RolloutPolicy) string { return p.TalosBlocked }, message: preflight},
 }
 
-const preflightMessage = "The upgrade of TalosCluster %[1]s is blocked by a preflight check: %[2]s. Resumes automatically when the check passes"
+const preflight = "The upgrade of TalosCluster %[1]s is blocked by a preflight check: %[2]s. Resumes automatically when the check passes"
 
 // Closed returns the reason and the message of the first closed gate that stops the work. Both are empty if there is none.
 func Closed(f facts.Cluster, machine string, w Work) (reasons.Reason, string) {
