@@ -21,41 +21,41 @@ func TestStoppedEtcdIsNotQueried(t *testing.T) {
 		"Preparing": {
 			stage: "booting", service: "Preparing",
 			look:   []string{"BootID", "Config", "EtcdService", "HardwareAddresses", "Image", "Status", "System", "Version", "Volumes"},
-			survey: []string{"BootID", "EtcdService", "HasEtcdData", "Nodename", "Status", "System", "Version"},
+			survey: []string{"BootID", "Checkpoint", "EtcdService", "HasEtcdData", "Nodename", "Status", "System", "Version"},
 		},
 		"Finished": {
 			stage: "running", service: "Finished",
 			look:   []string{"BootID", "Config", "EtcdStatus", "HardwareAddresses", "Image", "Status", "System", "Version"},
-			survey: []string{"BootID", "EtcdService", "Nodename", "Status", "System", "Version"},
+			survey: []string{"BootID", "Checkpoint", "EtcdService", "Nodename", "Status", "System", "Version"},
 		},
 		"Failed": {
 			stage: "booting", service: "Failed",
 			look:   []string{"BootID", "Config", "EtcdService", "HardwareAddresses", "Image", "Status", "System", "Version", "Volumes"},
-			survey: []string{"BootID", "EtcdService", "Nodename", "Status", "System", "Version"},
+			survey: []string{"BootID", "Checkpoint", "EtcdService", "Nodename", "Status", "System", "Version"},
 		},
 		"Waiting": { // Its member was removed, so its etcd ends as soon as it is started.
 			stage: "booting", service: "Waiting",
 			look:   []string{"BootID", "Config", "EtcdService", "HardwareAddresses", "Image", "Status", "System", "Version", "Volumes"},
-			survey: []string{"BootID", "EtcdService", "Nodename", "Status", "System", "Version"},
+			survey: []string{"BootID", "Checkpoint", "EtcdService", "Nodename", "Status", "System", "Version"},
 		},
 		"Running": {
 			stage: "booting", service: "Running",
 			look: []string{
 				"BootID", "Config", "EtcdService", "EtcdStatus", "HardwareAddresses", "Image", "Status", "System", "Version", "Volumes",
 			},
-			survey: []string{"BootID", "EtcdAlarms", "EtcdMembers", "EtcdService", "EtcdStatus", "Nodename", "Status", "System", "Version"},
+			survey: []string{"BootID", "Checkpoint", "EtcdAlarms", "EtcdMembers", "EtcdService", "EtcdStatus", "Nodename", "Status", "System", "Version"},
 		},
 		"Unknown": {
 			stage: "booting", fail: map[string]error{"EtcdService": failed(talos.NotReady)},
 			look: []string{
 				"BootID", "Config", "EtcdService", "EtcdStatus", "HardwareAddresses", "Image", "Status", "System", "Version", "Volumes",
 			},
-			survey: []string{"BootID", "EtcdAlarms", "EtcdMembers", "EtcdService", "EtcdStatus", "Nodename", "Status", "System", "Version"},
+			survey: []string{"BootID", "Checkpoint", "EtcdAlarms", "EtcdMembers", "EtcdService", "EtcdStatus", "Nodename", "Status", "System", "Version"},
 		},
 		"StageUnknown": {
 			service: "Preparing", fail: map[string]error{"Status": failed(talos.NotReady)},
 			look:   nil, // Not even an observation.
-			survey: []string{"BootID", "EtcdService", "HasEtcdData", "Nodename", "Status", "System", "Version"},
+			survey: []string{"BootID", "Checkpoint", "EtcdService", "HasEtcdData", "Nodename", "Status", "System", "Version"},
 		},
 	}
 	for name, tc := range cases {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
@@ -59,7 +60,7 @@ func TestClusterPollsAreSpread(t *testing.T) {
 func TestReconcileOutlastsSurveys(t *testing.T) {
 	w := newWorld(t, importedCluster())
 	var allowed time.Duration
-	conn := &connector{with: external{uncached: w.api}}
+	conn := &connector{with: external{uncached: w.api, hints: &requeue.Hints{}}}
 	conn.usage = resource.ModernTrackerFn(func(ctx context.Context, _ resource.ModernManaged) error {
 		deadline, _ := ctx.Deadline()
 		allowed = time.Until(deadline)

@@ -17,6 +17,9 @@ import (
 
 // SetCondition sets a condition at the current generation. For ConfigApplied, it also sets the fields that other machines depend on.
 func SetCondition(mg *v1alpha1.TalosMachine, t xpv2.ConditionType, s corev1.ConditionStatus, r xpv2.ConditionReason, message string) {
+	if r == reasons.ConfigUnknown && mg.KeyRecord().Failed {
+		message += ". The machine may not boot again, because an encryption key of its volume STATE has failed"
+	}
 	condition := conditions.New(t, s, r, message)
 	if c := &mg.Status.AtProvider.Config; t == v1alpha1.TypeConfigApplied {
 		messages := map[xpv2.ConditionReason]string{r: condition.Message}
