@@ -121,7 +121,7 @@ linters:
       # A simulated machine has its own context, because it outlives the request that started it.
       - {path: '^(cmd/talossim|internal/test/simulator)/', linters: [contextcheck]}
       # Clusters created before Talos 1.14 keep the deprecated configuration format.
-      - {path: 'internal/talos/machineconfig/', text: 'SA1019: .* is deprecated', linters: [staticcheck]}
+      - {path: 'internal/talos/(machineconfig|pki)/', text: 'SA1019: .* is deprecated', linters: [staticcheck]}
       # The simulator serves deprecated RPCs for old clients, and its tests call them.
       - {path: 'internal/test/simulator/', text: 'SA1019: .* is deprecated', linters: [staticcheck]}
       # A controller-gen marker cannot be wrapped.

@@ -16,7 +16,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/talos"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // A source identifies the inputs of an Access. Equal sources produce equivalent Access values.
@@ -33,7 +33,7 @@ type Access struct {
 	pool        *talos.Pool
 	credentials talos.Credentials
 	given       bool // true if the credentials come from the ProviderConfig
-	bundle      *machineconfig.Bundle
+	bundle      *pki.Bundle
 	kube        kubernetes.Interface
 	objects     dynamic.Interface
 	direct      *http.Client // connects to an individual API server at any address
@@ -79,14 +79,14 @@ func (a *Access) checkPKI() error {
 func (a *Access) GivenCredentials() bool { return a.given }
 
 // Bundle returns the PKI of the cluster, or nil if the provider does not have it.
-func (a *Access) Bundle() *machineconfig.Bundle { return a.bundle }
+func (a *Access) Bundle() *pki.Bundle { return a.bundle }
 
 // newAccess creates an Access. It uses the talosconfig from the ProviderConfig if there is one, and otherwise the cluster's PKI.
-func (c *Connector) newAccess(cluster *v1alpha1.TalosCluster, s resolvedConfig, pki *corev1.Secret, now time.Time) (*Access, error) {
+func (c *Connector) newAccess(cluster *v1alpha1.TalosCluster, s resolvedConfig, secret *corev1.Secret, now time.Time) (*Access, error) {
 	a := &Access{Settings: s.settings, pool: c.pool, renewAt: now.Add(CredentialsTTL / 2)}
 	var err error
-	if pki != nil {
-		if a.bundle, err = parsePKI(cluster, pki); err != nil {
+	if secret != nil {
+		if a.bundle, err = parsePKI(cluster, secret); err != nil {
 			return nil, err
 		}
 		if err = a.openKubernetes(cluster, now); err != nil {
@@ -105,7 +105,7 @@ func (c *Connector) newAccess(cluster *v1alpha1.TalosCluster, s resolvedConfig, 
 	if a.credentials, err = talosCredentials(a.bundle, now); err != nil {
 		return nil, err
 	}
-	a.credentials.Cert, err = withCrossCertificate(a.credentials.Cert, a.bundle, machineconfig.TalosCA, now)
+	a.credentials.Cert, err = withCrossCertificate(a.credentials.Cert, a.bundle, pki.TalosCA, now)
 	return a, err
 }
 
@@ -129,7 +129,7 @@ func (a *Access) openKubernetes(cluster *v1alpha1.TalosCluster, now time.Time) e
 	if err != nil {
 		return err
 	}
-	if cfg.CertData, err = withCrossCertificate(cfg.CertData, a.bundle, machineconfig.KubernetesCA, now); err != nil {
+	if cfg.CertData, err = withCrossCertificate(cfg.CertData, a.bundle, pki.KubernetesCA, now); err != nil {
 		return err
 	}
 	cfg.QPS, cfg.Burst = kubeQPS, kubeBurst
@@ -158,7 +158,7 @@ func noProxy(*http.Request) (*url.URL, error) { return nil, nil }
 // talosRoles are the roles of the Talos API client certificate. No less privileged role may read the machine configuration.
 var talosRoles = []string{"os:admin"}
 
-func talosCredentials(b *machineconfig.Bundle, now time.Time) (talos.Credentials, error) {
+func talosCredentials(b *pki.Bundle, now time.Time) (talos.Credentials, error) {
 	ca, crt, key, err := b.TalosClient(talosRoles, CredentialsTTL, now)
 	if err != nil {
 		return talos.Credentials{}, fmt.Errorf("cannot issue a client certificate for the Talos API: %w", err)

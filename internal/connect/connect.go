@@ -22,7 +22,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/consistent"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/talos"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 const (
@@ -157,7 +157,7 @@ func (c *Connector) evictStale(now time.Time) {
 }
 
 // PKI returns the secrets bundle of a cluster with its history, and the Secret that holds it.
-func (c *Connector) PKI(ctx context.Context, cluster *v1alpha1.TalosCluster) (*machineconfig.Bundle, *corev1.Secret, error) {
+func (c *Connector) PKI(ctx context.Context, cluster *v1alpha1.TalosCluster) (*pki.Bundle, *corev1.Secret, error) {
 	s, err := c.getPKISecret(ctx, cluster)
 	if s == nil {
 		return nil, nil, cmp.Or(err, missingPKI(cluster))
@@ -185,8 +185,8 @@ func (c *Connector) getPKISecret(ctx context.Context, cluster *v1alpha1.TalosClu
 
 // parsePKI parses the PKI Secret and verifies that it belongs to this cluster. Another cluster's PKI would give access to the wrong
 // machines.
-func parsePKI(cluster *v1alpha1.TalosCluster, s *corev1.Secret) (*machineconfig.Bundle, error) {
-	b, err := machineconfig.ParseBundle(s.Data[PKISecretKey])
+func parsePKI(cluster *v1alpha1.TalosCluster, s *corev1.Secret) (*pki.Bundle, error) {
+	b, err := pki.ParseBundle(s.Data[PKISecretKey])
 	if err != nil {
 		return nil, fmt.Errorf("cannot use key %q of the PKI Secret %q (the Secret was not modified; restore it from a backup): %w",
 			PKISecretKey, s.GetName(), err)

@@ -28,6 +28,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 var start = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -76,10 +77,10 @@ func using(kind, name string) func(*v1alpha1.TalosCluster) {
 }
 
 // newBundle makes one PKI for all tests: its RSA key takes a second.
-var newBundle = sync.OnceValues(func() (*machineconfig.Bundle, error) { return machineconfig.NewBundle("v1.13.9") })
+var newBundle = sync.OnceValues(func() (*pki.Bundle, error) { return pki.NewBundle("v1.13.9") })
 
 // pkiSecret holds the PKI of the cluster home.
-func pkiSecret(t *testing.T) (*corev1.Secret, *machineconfig.Bundle) {
+func pkiSecret(t *testing.T) (*corev1.Secret, *pki.Bundle) {
 	t.Helper()
 	b, err := newBundle()
 	if err != nil {
@@ -266,9 +267,9 @@ func TestAccessIsCached(t *testing.T) {
 // TestAdoptedClusterKeepsVersionContract: secretsRef.talosVersion says for which Talos the configuration of an adopted cluster is generated, also
 // once the cluster runs a newer one. Anything else would change machines for which nobody declared a change.
 func TestAdoptedClusterKeepsVersionContract(t *testing.T) {
-	pki, b := pkiSecret(t)
-	w := newWorld(t, siteConfig(), pki)
-	render := func(talos string, bundle *machineconfig.Bundle) string {
+	secret, b := pkiSecret(t)
+	w := newWorld(t, siteConfig(), secret)
+	render := func(talos string, bundle *pki.Bundle) string {
 		t.Helper()
 		c := cluster(func(c *v1alpha1.TalosCluster) {
 			c.Spec.ForProvider.SecretsRef = &v1alpha1.SecretsBundleReference{Name: "old-pki", TalosVersion: "v1.9.0"}

@@ -16,12 +16,12 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/address"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // KubernetesDrop is the label of the only rotation phase in which workers are updated first. A kubelet keeps its client certificate from
 // the old CA until its own machine drops that CA, and an API server that has dropped the CA rejects the certificate.
-const KubernetesDrop = string(machineconfig.KubernetesCA) + "/" + string(machineconfig.RotationDrop)
+const KubernetesDrop = string(pki.KubernetesCA) + "/" + string(pki.RotationDrop)
 
 // errRefused indicates that a machine does not trust the CA of the client certificate.
 var errRefused = errors.New("the client certificate was rejected")
@@ -32,7 +32,7 @@ type probeClient struct {
 	kube  *http.Client // connects to an individual API server at any address
 }
 
-func newProbeClient(b *machineconfig.Bundle, now time.Time) (*probeClient, error) {
+func newProbeClient(b *pki.Bundle, now time.Time) (*probeClient, error) {
 	if b == nil {
 		return nil, nil
 	}
@@ -67,7 +67,7 @@ func (a *Access) initProbeClients(now time.Time) (err error) {
 // phase.
 func (a *Access) TakenOn(ctx context.Context, machine string) error {
 	probe := a.probeTalos
-	if a.bundle.Rotation().Of == machineconfig.KubernetesCA {
+	if a.bundle.Rotation().Of == pki.KubernetesCA {
 		at, err := a.apiServerAddress(ctx, machine)
 		if err != nil || at == "" {
 			return err
@@ -139,8 +139,8 @@ func probeKubernetes(ctx context.Context, at string, as *probeClient) error {
 
 // Advance starts a rotation in a PKI Secret, or advances it by one phase. After the last phase, only the new CA remains. checked is the
 // bundle whose phase every machine has applied. Advancing from any other phase would lock the provider out of machines that lag behind.
-func Advance(pki map[string][]byte, checked *machineconfig.Bundle, of machineconfig.CAKind) error {
-	b, err := unchangedBundle(pki, checked)
+func Advance(data map[string][]byte, checked *pki.Bundle, of pki.CAKind) error {
+	b, err := unchangedBundle(data, checked)
 	if err != nil {
 		return err
 	}
@@ -151,20 +151,20 @@ func Advance(pki map[string][]byte, checked *machineconfig.Bundle, of machinecon
 			return err
 		}
 	case r.Next() == "":
-		delete(pki, PKIRotationKey)
-		pki[PKISecretKey], err = b.Rotated().Marshal()
+		delete(data, PKIRotationKey)
+		data[PKISecretKey], err = b.Rotated().Marshal()
 		return err
 	default:
 		r.Phase, r.Verified = r.Next(), true
 	}
-	pki[PKIRotationKey], err = r.Marshal()
+	data[PKIRotationKey], err = r.Marshal()
 	return err
 }
 
 // RepeatAccept returns an unverified rotation in a PKI Secret to phase Accept, and keeps both CAs. It fails if the Secret is no longer in
 // the phase of checked, the bundle that the machines were compared with.
-func RepeatAccept(pki map[string][]byte, checked *machineconfig.Bundle) error {
-	b, err := unchangedBundle(pki, checked)
+func RepeatAccept(data map[string][]byte, checked *pki.Bundle) error {
+	b, err := unchangedBundle(data, checked)
 	if err != nil {
 		return err
 	}
@@ -172,16 +172,16 @@ func RepeatAccept(pki map[string][]byte, checked *machineconfig.Bundle) error {
 	if r == nil || !r.IsUnverified() {
 		return errors.New("cannot repeat phase Accept: every machine has already persisted it")
 	}
-	r.Phase, r.Verified = machineconfig.RotationAccept, true
-	pki[PKIRotationKey], err = r.Marshal()
+	r.Phase, r.Verified = pki.RotationAccept, true
+	data[PKIRotationKey], err = r.Marshal()
 	return err
 }
 
 // unchangedBundle parses a PKI Secret, and returns an error if another process has changed its phase since checked was read.
-func unchangedBundle(pki map[string][]byte, checked *machineconfig.Bundle) (*machineconfig.Bundle, error) {
-	b, err := machineconfig.ParseBundle(pki[PKISecretKey])
+func unchangedBundle(data map[string][]byte, checked *pki.Bundle) (*pki.Bundle, error) {
+	b, err := pki.ParseBundle(data[PKISecretKey])
 	if err == nil {
-		b, err = b.WithRotation(pki[PKIRotationKey])
+		b, err = b.WithRotation(data[PKIRotationKey])
 	}
 	if err != nil {
 		return nil, err
@@ -194,7 +194,7 @@ func unchangedBundle(pki map[string][]byte, checked *machineconfig.Bundle) (*mac
 
 // withCrossCertificate appends the cross certificate of an unverified rotation to a client certificate of the provider, so that machines
 // that have booted with only the old CA accept the provider too.
-func withCrossCertificate(crt []byte, b *machineconfig.Bundle, of machineconfig.CAKind, now time.Time) ([]byte, error) {
+func withCrossCertificate(crt []byte, b *pki.Bundle, of pki.CAKind, now time.Time) ([]byte, error) {
 	if r := b.Rotation(); r == nil || r.Of != of || !r.IsUnverified() {
 		return crt, nil
 	}
@@ -203,8 +203,8 @@ func withCrossCertificate(crt []byte, b *machineconfig.Bundle, of machineconfig.
 }
 
 // samePhase reports whether two PKIs trust the same CAs and are in the same rotation phase.
-func samePhase(a, b *machineconfig.Bundle) bool {
-	phase := func(b *machineconfig.Bundle) (p machineconfig.RotationPhase) {
+func samePhase(a, b *pki.Bundle) bool {
+	phase := func(b *pki.Bundle) (p pki.RotationPhase) {
 		if r := b.Rotation(); r != nil {
 			p = r.Phase
 		}
@@ -214,9 +214,9 @@ func samePhase(a, b *machineconfig.Bundle) bool {
 }
 
 // CheckPublished returns an error unless a connection Secret has the credentials for the current rotation phase.
-func CheckPublished(connection map[string][]byte, b *machineconfig.Bundle) error {
+func CheckPublished(connection map[string][]byte, b *pki.Bundle) error {
 	has, want := connection[xpv2.CredentialsSecretCAKey], b.K8sCA()
-	if b.Rotation().Of == machineconfig.TalosCA {
+	if b.Rotation().Of == pki.TalosCA {
 		credentials, err := talos.ParseTalosconfig(connection["talosconfig"])
 		if err != nil {
 			return err

@@ -24,7 +24,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 const (
@@ -95,7 +95,7 @@ func (b *bench) passes(kind, name string) int {
 // can be had without any machine.
 func (b *bench) bundle() string {
 	b.t.Helper()
-	made, err := machineconfig.NewBundle("v1.13.9")
+	made, err := pki.NewBundle("v1.13.9")
 	if err != nil {
 		b.t.Fatalf("NewBundle(...): %v", err)
 	}

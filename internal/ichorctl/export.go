@@ -13,7 +13,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/agefile"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 func (c *Call) newExportCommand() *cobra.Command {
@@ -72,7 +72,7 @@ func (c *Call) export(ctx context.Context, name, file string, recipients []strin
 }
 
 // encodeExport returns the content of the file. Its first line names the cluster, because the namespace and the name locate its snapshots.
-func encodeExport(of *v1alpha1.TalosCluster, bundle *machineconfig.Bundle, recipients []string) ([]byte, error) {
+func encodeExport(of *v1alpha1.TalosCluster, bundle *pki.Bundle, recipients []string) ([]byte, error) {
 	data, err := bundle.Export()
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func createPrivateFile(path string, write func(*os.File) error) error {
 }
 
 // readBundle reads a Talos secrets bundle or an exported file. identity is the path of an age key file, or empty.
-func readBundle(path, identity string) (*machineconfig.Bundle, error) {
+func readBundle(path, identity string) (*pki.Bundle, error) {
 	data, err := readFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the secrets bundle: %w", err)
@@ -118,7 +118,7 @@ func readBundle(path, identity string) (*machineconfig.Bundle, error) {
 	case err != nil:
 		return nil, fmt.Errorf("cannot decrypt %s: %w", path, err)
 	}
-	return machineconfig.ParseBundle(data)
+	return pki.ParseBundle(data)
 }
 
 func readIdentities(path string) ([]byte, error) {

@@ -26,6 +26,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/simulator"
 )
@@ -46,7 +47,7 @@ func TestMachines(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	bundle, err := machineconfig.NewBundle("v1.13.9")
+	bundle, err := pki.NewBundle("v1.13.9")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +95,7 @@ func TestMachines(t *testing.T) {
 }
 
 // importsFiles wants the keys in a file of their own, which only its owner can read and which is never written over.
-func importsFiles(t *testing.T, kube client.WithWatch, bundle *machineconfig.Bundle) {
+func importsFiles(t *testing.T, kube client.WithWatch, bundle *pki.Bundle) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "prod")
 	if out := run(t, kube, "", "import", "--output", dir); !strings.Contains(out, "contains all cluster secrets") {
@@ -120,7 +121,7 @@ func importsFiles(t *testing.T, kube client.WithWatch, bundle *machineconfig.Bun
 }
 
 // running adds a machine that runs what the provider gives it, and returns its Node.
-func running(t *testing.T, f *simulator.Fleet, b *machineconfig.Bundle, name string, role v1alpha1.MachineRole) *corev1.Node {
+func running(t *testing.T, f *simulator.Fleet, b *pki.Bundle, name string, role v1alpha1.MachineRole) *corev1.Node {
 	t.Helper()
 	at := map[v1alpha1.MachineRole]string{v1alpha1.RoleControlPlane: "127.83.23.11", v1alpha1.RoleWorker: "127.83.23.12"}[role]
 	c, m := &v1alpha1.TalosCluster{}, &v1alpha1.TalosMachine{}

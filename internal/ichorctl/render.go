@@ -17,7 +17,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/ichorctl/preview"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/spec"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // renderedCertificateTTL is the lifetime of the client certificate in a rendered talosconfig.
@@ -110,7 +110,7 @@ func (c *Call) render(ctx context.Context, f renderFlags, only []string) error {
 }
 
 // writeCluster writes the configurations and the credentials of a cluster, and prints the commands that use them.
-func (c *Call) writeCluster(f renderFlags, r preview.Rendering, bundle *machineconfig.Bundle, configs []adopt.File) error {
+func (c *Call) writeCluster(f renderFlags, r preview.Rendering, bundle *pki.Bundle, configs []adopt.File) error {
 	credentials, err := bundle.Talosconfig(r.Cluster.GetName(), r.Endpoints, renderedCertificateTTL, c.Clock.Now())
 	if err == nil && f.generatesSecrets {
 		err = c.writeBundle(f.secrets, bundle)
@@ -125,7 +125,7 @@ func (c *Call) writeCluster(f renderFlags, r preview.Rendering, bundle *machinec
 }
 
 // adoptionWarnings returns the settings that the provider or talosctl need, in addition to the configurations.
-func adoptionWarnings(r preview.Rendering, bundle *machineconfig.Bundle) (all []string) {
+func adoptionWarnings(r preview.Rendering, bundle *pki.Bundle) (all []string) {
 	p := r.Cluster.Spec.ForProvider
 	switch {
 	case p.SecretsRef == nil:
@@ -163,12 +163,12 @@ func (c *Call) loadOneCluster(ctx context.Context, f renderFlags, only []string)
 }
 
 // bundle returns the secrets bundle of the flags, or nil if they name none.
-func (f renderFlags) bundle(talosVersion string) (*machineconfig.Bundle, error) {
+func (f renderFlags) bundle(talosVersion string) (*pki.Bundle, error) {
 	switch {
 	case f.secrets == "":
 		return nil, nil //nolint:nilnil // The configurations get placeholders.
 	case f.generatesSecrets:
-		return machineconfig.NewBundle(talosVersion)
+		return pki.NewBundle(talosVersion)
 	}
 	bundle, err := readBundle(f.secrets, f.identity)
 	if errors.Is(err, fs.ErrNotExist) && f.snapshot == "" {
@@ -177,7 +177,7 @@ func (f renderFlags) bundle(talosVersion string) (*machineconfig.Bundle, error) 
 	return bundle, err
 }
 
-func (c *Call) writeBundle(path string, bundle *machineconfig.Bundle) error {
+func (c *Call) writeBundle(path string, bundle *pki.Bundle) error {
 	data, err := bundle.Marshal()
 	if err != nil {
 		return err

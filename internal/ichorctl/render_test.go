@@ -11,7 +11,7 @@ import (
 
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
@@ -76,7 +76,7 @@ func TestRenderWithBundle(t *testing.T) {
 	if string(config) != string(read("second/edge-a.yaml")) || !strings.Contains(string(read("first/edge-b.yaml")), "swappiness") {
 		t.Error("the same bundle gives another configuration, or the patch in the Secret is missing")
 	}
-	bundle, err := machineconfig.BundleOf(config)
+	bundle, err := pki.BundleOf(config)
 	if err != nil || !strings.Contains(string(read("secrets.yaml")), bundle.ClusterID()) {
 		t.Errorf("the configuration does not have the generated bundle: %v", err)
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
@@ -28,7 +28,7 @@ func storeSnapshots(t *testing.T) {
 	t.Helper()
 	key, _ := age.GenerateX25519Identity()
 	other, _ := age.GenerateX25519Identity()
-	bundle, _ := machineconfig.Sample()
+	bundle, _ := pki.Sample()
 	keys, _ := snapshotstore.ParseKeys([]string{key.Recipient().String()}, "")
 	keys, err := keys.WithBundle(bundle)
 	secrets, _ := bundle.Marshal()
@@ -55,7 +55,7 @@ func storeSnapshots(t *testing.T) {
 func managementWithPKI(t *testing.T) client.WithWatch {
 	t.Helper()
 	kube := kit.FakeManagement(t, interceptor.Funcs{})
-	bundle, _ := machineconfig.Sample()
+	bundle, _ := pki.Sample()
 	data, _ := bundle.Marshal()
 	dir, _ := os.Getwd()
 	config := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // A clusterStore is the folder of one cluster in a snapshot store.
@@ -76,7 +76,7 @@ func (c *Call) snapshotKeys(ctx context.Context, f snapshotFlags, of *v1alpha1.T
 		return snapshotstore.Keys{}, "", err
 	}
 	keys, err := snapshotstore.ParseKeys(nil, string(identities))
-	var bundle *machineconfig.Bundle
+	var bundle *pki.Bundle
 	switch id := meta.GetExternalName(of); {
 	case err != nil:
 	case f.secrets != "":

@@ -3,6 +3,7 @@
 package redact
 
 import (
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -56,4 +57,28 @@ func Keys(text string) string {
 func Text(text string) string {
 	text = secretAssignment.ReplaceAllString(Keys(text), "${1}"+Hidden)
 	return urlUserInfo.ReplaceAllString(text, "://"+Hidden+"@")
+}
+
+// yamlErrorLine matches the line number in a YAML error. Some errors use the form L2.C1 for line 2.
+var yamlErrorLine = regexp.MustCompile(`\b(?:line |L)(\d+)\b`)
+
+// LineSuffix returns only the line number of a YAML error, as a message suffix. The rest of the error may quote a secret from the input.
+func LineSuffix(err error) string {
+	if at := yamlErrorLine.FindStringSubmatch(err.Error()); at != nil {
+		return " (line " + at[1] + ")"
+	}
+	return ""
+}
+
+// OneLine formats an error, including a multi-error, as a single line.
+func OneLine(err error) string {
+	var many interface{ WrappedErrors() []error }
+	if !errors.As(err, &many) {
+		return strings.Join(strings.Fields(err.Error()), " ")
+	}
+	var texts []string
+	for _, e := range many.WrappedErrors() {
+		texts = append(texts, OneLine(e))
+	}
+	return strings.Join(texts, "; ")
 }

@@ -26,7 +26,7 @@ type Keys struct {
 	tokenID string
 }
 
-// A Bundle is the secrets bundle of a cluster. *machineconfig.Bundle implements it.
+// A Bundle is the secrets bundle of a cluster. *pki.Bundle implements it.
 type Bundle interface {
 	// EncryptionSecret returns a secret that only control planes have, and that a CA rotation does not change.
 	EncryptionSecret() string

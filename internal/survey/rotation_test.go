@@ -14,6 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
@@ -22,11 +23,11 @@ func TestRotation(t *testing.T) {
 	l := newLab(t, "v1.13.9")
 	l.settled(t)
 	address := l.fleet.Machine("cp").Address().String()
-	pki := &corev1.Secret{}
+	secret := &corev1.Secret{}
 	if err := l.kube.Get(
 		t.Context(),
 		types.NamespacedName{Namespace: home.Namespace, Name: connect.PKISecretName(home.Name)},
-		pki,
+		secret,
 	); err != nil {
 		t.Fatal(err)
 	}
@@ -36,14 +37,14 @@ func TestRotation(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := connect.Advance(pki.Data, judged.Bundle(), machineconfig.TalosCA); err != nil {
+		if err := connect.Advance(secret.Data, judged.Bundle(), pki.TalosCA); err != nil {
 			t.Fatal(err)
 		}
-		next := pki.DeepCopy()
-		if connect.Advance(next.Data, judged.Bundle(), machineconfig.TalosCA) == nil || !maps.EqualFunc(next.Data, pki.Data, bytes.Equal) {
+		next := secret.DeepCopy()
+		if connect.Advance(next.Data, judged.Bundle(), pki.TalosCA) == nil || !maps.EqualFunc(next.Data, secret.Data, bytes.Equal) {
 			t.Error("it was taken on from a phase that no machine was asked about")
 		}
-		if err := l.kube.Update(t.Context(), pki); err != nil {
+		if err := l.kube.Update(t.Context(), secret); err != nil {
 			t.Fatal(err)
 		}
 		a, err := l.connect.Cluster(t.Context(), l.cluster)
@@ -56,13 +57,13 @@ func TestRotation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	copies := map[string]*machineconfig.Bundle{"original": original.Bundle()}
-	working := map[machineconfig.RotationPhase][]string{
-		machineconfig.RotationAccept: {"Accept", "original"},
-		machineconfig.RotationSwap:   {"Accept", "Swap"},
-		machineconfig.RotationDrop:   {"Drop", "Swap"},
+	copies := map[string]*pki.Bundle{"original": original.Bundle()}
+	working := map[pki.RotationPhase][]string{
+		pki.RotationAccept: {"Accept", "original"},
+		pki.RotationSwap:   {"Accept", "Swap"},
+		pki.RotationDrop:   {"Drop", "Swap"},
 	}
-	for _, want := range []machineconfig.RotationPhase{machineconfig.RotationAccept, machineconfig.RotationSwap, machineconfig.RotationDrop} {
+	for _, want := range []pki.RotationPhase{pki.RotationAccept, pki.RotationSwap, pki.RotationDrop} {
 		a := advance()
 		if r := a.Bundle().Rotation(); r.Phase != want {
 			t.Fatalf("the PKI is in a %v", r)
@@ -88,7 +89,7 @@ func TestRotation(t *testing.T) {
 }
 
 // workingCopies returns the names of the bundles whose talosconfig can open a new connection to a machine.
-func workingCopies(t *testing.T, copies map[string]*machineconfig.Bundle, address string) (names []string) {
+func workingCopies(t *testing.T, copies map[string]*pki.Bundle, address string) (names []string) {
 	t.Helper()
 	pool := talos.NewPool(talos.Options{})
 	defer pool.Close()
@@ -113,22 +114,22 @@ func TestUnverifiedRotationReachesOriginalConfig(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := a.Bundle().NewRotation(machineconfig.TalosCA)
+	r, err := a.Bundle().NewRotation(pki.TalosCA)
 	if err != nil {
 		t.Fatal(err)
 	}
-	pki := &corev1.Secret{}
+	secret := &corev1.Secret{}
 	key := types.NamespacedName{Namespace: home.Namespace, Name: connect.PKISecretName(home.Name)}
-	if err := l.kube.Get(t.Context(), key, pki); err != nil {
+	if err := l.kube.Get(t.Context(), key, secret); err != nil {
 		t.Fatal(err)
 	}
-	phases := []machineconfig.RotationPhase{machineconfig.RotationAccept, machineconfig.RotationSwap, machineconfig.RotationDrop}
+	phases := []pki.RotationPhase{pki.RotationAccept, pki.RotationSwap, pki.RotationDrop}
 	for _, stored := range phases {
 		r.Phase, r.Verified = stored, false
-		if pki.Data[connect.PKIRotationKey], err = r.Marshal(); err != nil {
+		if secret.Data[connect.PKIRotationKey], err = r.Marshal(); err != nil {
 			t.Fatal(err)
 		}
-		if err := l.kube.Update(t.Context(), pki); err != nil {
+		if err := l.kube.Update(t.Context(), secret); err != nil {
 			t.Fatal(err)
 		}
 		if a, err = l.connect.Cluster(t.Context(), l.cluster); err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rotation"
 	"github.com/maesh/provider-ichor/internal/talos"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // maxProbes is how many machines are queried concurrently.
@@ -19,7 +19,7 @@ const maxProbes = 32
 
 // RotationClients give access to the PKI of a cluster during a CA rotation.
 type RotationClients interface {
-	Bundle() *machineconfig.Bundle
+	Bundle() *pki.Bundle
 	TakenOn(ctx context.Context, address string) error
 }
 
@@ -56,7 +56,7 @@ func ProbeRotation(
 
 // probeMachine returns the phases of one machine, and an error unless the machine serves clients as the current phase requires.
 func probeMachine(
-	ctx context.Context, c RotationClients, api RotationMachine, b *machineconfig.Bundle, m facts.Machine,
+	ctx context.Context, c RotationClients, api RotationMachine, b *pki.Bundle, m facts.Machine,
 ) (rotation.Progress, error) {
 	uuid, err := talos.Pin{UUID: m.UUID, HardwareAddress: m.HardwareAddress}.Identify(ctx, api)
 	if err != nil || b.Rotation() == nil {
@@ -72,7 +72,7 @@ func probeMachine(
 	return progressOf(b, config), c.TakenOn(ctx, m.Address)
 }
 
-func progressOf(b *machineconfig.Bundle, config talos.Config) rotation.Progress {
+func progressOf(b *pki.Bundle, config talos.Config) rotation.Progress {
 	p := rotation.Progress{Running: phaseOf(b, config.Active)}
 	switch disk, known := config.OnDisk(); {
 	case !known:
@@ -85,7 +85,7 @@ func progressOf(b *machineconfig.Bundle, config talos.Config) rotation.Progress 
 	return p
 }
 
-func phaseOf(b *machineconfig.Bundle, config []byte) facts.Known[string] {
+func phaseOf(b *pki.Bundle, config []byte) facts.Known[string] {
 	phase, err := b.PhaseOf(config)
 	if err != nil {
 		return facts.Unknown[string](err.Error())

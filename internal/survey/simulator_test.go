@@ -25,6 +25,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/simulator"
 )
@@ -87,7 +88,7 @@ func newLab(t *testing.T, version string) *lab {
 
 	l := &lab{fleet: fleet, cluster: c, calls: map[string]int{}}
 	for name, m := range map[string]struct {
-		bundle *machineconfig.Bundle
+		bundle *pki.Bundle
 		role   string
 	}{"cp": {ours, machineconfig.RoleControlPlane}, "worker": {ours, machineconfig.RoleWorker}, "blank": {}, "foreign": {theirs, machineconfig.RoleControlPlane}} {
 		spec := simulator.MachineSpec{Name: name, TalosVersion: version}
@@ -122,19 +123,19 @@ func newLab(t *testing.T, version string) *lab {
 }
 
 // bundles are the PKIs of two clusters that began with this version of Talos.
-func bundles(t *testing.T, version string) (ours, theirs *machineconfig.Bundle) {
+func bundles(t *testing.T, version string) (ours, theirs *pki.Bundle) {
 	t.Helper()
-	ours, err := machineconfig.NewBundle(version)
+	ours, err := pki.NewBundle(version)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if theirs, err = machineconfig.NewBundle(version); err != nil {
+	if theirs, err = pki.NewBundle(version); err != nil {
 		t.Fatal(err)
 	}
 	return ours, theirs
 }
 
-func render(t *testing.T, b *machineconfig.Bundle, name, role string) []byte {
+func render(t *testing.T, b *pki.Bundle, name, role string) []byte {
 	t.Helper()
 	data, err := machineconfig.Render(machineconfig.Input{
 		Bundle: b, ClusterName: home.Name, Endpoint: "https://127.0.0.1:1", KubernetesVersion: "v1.35.4", TalosVersion: b.Contract(),

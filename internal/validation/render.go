@@ -17,6 +17,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/rules"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // LastSingleDocumentVersion is the last Talos version that keeps almost the whole configuration in one document.
@@ -81,7 +82,7 @@ func (j *Validator) renderEitherForm(ctx context.Context, c *v1alpha1.TalosClust
 func (j *Validator) renderAs(
 	ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, beganWith, definer string,
 ) renderResult {
-	bundle, err := machineconfig.Sample()
+	bundle, err := pki.Sample()
 	if err != nil {
 		return renderResult{err: err}
 	}

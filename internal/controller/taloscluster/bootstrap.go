@@ -60,7 +60,7 @@ func (e *external) readiness(f facts.Cluster, h etcdHealth, d step.Decision) xpv
 
 // nextBootstrap returns the next bootstrap decision. Before it allows an empty etcd, it checks the store for snapshots of the cluster ID.
 // A PKI that was generated for this object cannot have any before its first snapshot.
-func (e *external) nextBootstrap(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster, p *pki) step.Decision {
+func (e *external) nextBootstrap(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster, p *clusterPKI) step.Decision {
 	d := bootstrap.Next(f)
 	_, isDue := d.(step.Act)
 	isNewPKI := c.Spec.ForProvider.SecretsRef == nil && p.secret.GetAnnotations()[v1alpha1.AnnotationClusterUID] == string(c.GetUID()) &&

@@ -24,7 +24,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // These are the keys of the connection Secret.
@@ -219,7 +219,7 @@ func parseCertificate(text []byte) *x509.Certificate {
 	return cert
 }
 
-func desiredCredentialsOf(c *v1alpha1.TalosCluster, f facts.Cluster, p *pki) desiredCredentials {
+func desiredCredentialsOf(c *v1alpha1.TalosCluster, f facts.Cluster, p *clusterPKI) desiredCredentials {
 	return desiredCredentials{
 		endpoint:  c.Spec.ForProvider.Endpoint,
 		clusterCA: p.bundle.K8sCA(),
@@ -251,7 +251,7 @@ func (e *external) getPublishedCredentials(
 }
 
 // issueCredentials issues a new kubeconfig and talosconfig. Earlier credentials are not revoked and stay valid until they expire.
-func issueCredentials(c *v1alpha1.TalosCluster, p *pki, w desiredCredentials, now time.Time) (managed.ConnectionDetails, error) {
+func issueCredentials(c *v1alpha1.TalosCluster, p *clusterPKI, w desiredCredentials, now time.Time) (managed.ConnectionDetails, error) {
 	details := managed.ConnectionDetails{}
 	kubeconfig, talosconfig, err := issueConfigs(c.GetName(), p.bundle, w, now)
 	if err != nil {
@@ -273,14 +273,14 @@ func issueCredentials(c *v1alpha1.TalosCluster, p *pki, w desiredCredentials, no
 	return details, nil
 }
 
-func issueConfigs(name string, b *machineconfig.Bundle, w desiredCredentials, now time.Time) (kubeconfig, talosconfig []byte, err error) {
+func issueConfigs(name string, b *pki.Bundle, w desiredCredentials, now time.Time) (kubeconfig, talosconfig []byte, err error) {
 	var kubeErr, talosErr error
 	if w.limited == nil {
 		kubeconfig, kubeErr = b.Kubeconfig(name, w.endpoint, credentialsTTL, now)
 		talosconfig, talosErr = b.Talosconfig(name, w.endpoints, credentialsTTL, now)
 	}
 	if w.limited != nil && w.hasKubeconfig() {
-		user := machineconfig.User{Name: userPrefix + w.limited.Name, Groups: w.limited.KubernetesGroups}
+		user := pki.User{Name: userPrefix + w.limited.Name, Groups: w.limited.KubernetesGroups}
 		kubeconfig, kubeErr = b.KubeconfigFor(user, name, w.endpoint, credentialsTTL, now)
 	}
 	if w.limited != nil && w.hasTalosconfig() {

@@ -12,7 +12,7 @@ import (
 // issued returns what a cluster with the given bundle publishes at a time, and what it wants to be published.
 func issued(t *testing.T, i int, at time.Time) (managed.ConnectionDetails, desiredCredentials) {
 	t.Helper()
-	p := &pki{bundle: parsedBundle(t, i)}
+	p := &clusterPKI{bundle: parsedBundle(t, i)}
 	w := desiredCredentialsOf(newCluster(), controlPlanes(3), p)
 	details, err := issueCredentials(newCluster(), p, w, at)
 	if err != nil {

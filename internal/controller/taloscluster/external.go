@@ -60,7 +60,7 @@ type external struct {
 
 	// Observe sets these fields for Update and Delete.
 	todo      task
-	pki       *pki
+	pki       *clusterPKI
 	remaining []facts.Machine
 
 	// unwatched is the connection Secret if it lacks the cluster label.
@@ -134,7 +134,7 @@ func (e *external) nextTask(
 	ctx context.Context,
 	c *v1alpha1.TalosCluster,
 	f facts.Cluster,
-	p *pki,
+	p *clusterPKI,
 	d step.Decision,
 	lock *clusterlock.Info,
 ) (task, error) {
@@ -181,7 +181,7 @@ func (e *external) nextTask(
 }
 
 // externalNameTask sets the external name if the provider crashed after creating the PKI and before recording the name.
-func (e *external) externalNameTask(p *pki) task {
+func (e *external) externalNameTask(p *clusterPKI) task {
 	return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 		if err := e.annotate(ctx, c, meta.AnnotationKeyExternalName, p.bundle.ClusterID()); err != nil {
 			return managed.ExternalUpdate{}, fmt.Errorf("cannot record the cluster ID: %w", err)
@@ -201,7 +201,7 @@ func (e *external) kubeletVersionTask(version string) task {
 }
 
 // credentialsTask returns a task that renews the published credentials if necessary. It always reports their expiry in the status.
-func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster, p *pki) (task, error) {
+func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster, p *clusterPKI) (task, error) {
 	w := desiredCredentialsOf(c, f, p)
 	pub, err := e.getPublishedCredentials(ctx, c, w)
 	if err != nil {
@@ -242,7 +242,7 @@ func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster
 
 // pkiErrorTask returns a task that only reports a problem with the PKI Secret or its import source. It has the lowest priority, because
 // such a problem must not block other tasks.
-func (e *external) pkiErrorTask(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) task {
+func (e *external) pkiErrorTask(ctx context.Context, c *v1alpha1.TalosCluster, p *clusterPKI) task {
 	err := p.checkNotDeleted()
 	if err == nil {
 		err = e.pkiStore.checkSource(ctx, c, p)

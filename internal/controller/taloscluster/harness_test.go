@@ -26,7 +26,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/survey"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/lagging"
 )
@@ -94,7 +94,7 @@ func newScheme(t *testing.T) *runtime.Scheme {
 var bundles = sync.OnceValues(func() ([][]byte, error) {
 	var all [][]byte
 	for range 2 {
-		b, err := machineconfig.NewBundle(testTalos)
+		b, err := pki.NewBundle(testTalos)
 		if err != nil {
 			return nil, err
 		}
@@ -107,10 +107,10 @@ var bundles = sync.OnceValues(func() ([][]byte, error) {
 	return all, nil
 })
 
-func parsedBundle(t *testing.T, i int) *machineconfig.Bundle {
+func parsedBundle(t *testing.T, i int) *pki.Bundle {
 	t.Helper()
 	data, _ := bundle(t, i)
-	b, err := machineconfig.ParseBundle(data)
+	b, err := pki.ParseBundle(data)
 	if err != nil {
 		t.Fatalf("ParseBundle(...): %v", err)
 	}
@@ -124,7 +124,7 @@ func bundle(t *testing.T, i int) (data []byte, id string) {
 	if err != nil {
 		t.Fatalf("cannot make bundles: %v", err)
 	}
-	b, err := machineconfig.ParseBundle(all[i])
+	b, err := pki.ParseBundle(all[i])
 	if err != nil {
 		t.Fatalf("ParseBundle(...): %v", err)
 	}

@@ -60,7 +60,7 @@ func TestClusterHistoryIsRecorded(t *testing.T) {
 			if tc.facts != nil {
 				tc.facts(&f)
 			}
-			if diff := cmp.Diff(tc.want, (&pki{secret: s, bundle: parsedBundle(t, 0)}).missingHistory(c, f)); diff != "" {
+			if diff := cmp.Diff(tc.want, (&clusterPKI{secret: s, bundle: parsedBundle(t, 0)}).missingHistory(c, f)); diff != "" {
 				t.Errorf("\n%s\n-want, +got:\n%s", tc.reason, diff)
 			}
 		})

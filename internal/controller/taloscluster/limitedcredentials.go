@@ -78,7 +78,7 @@ func (j credentialsJob) run(ctx context.Context, c *v1alpha1.TalosCluster) (time
 
 // pendingWrites returns the names of the Secrets with limited credentials, and the writes that create, renew or delete them. The status
 // lists the names, so that the Secret of a removed entry can be found.
-func (j credentialsJob) pendingWrites(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) ([]string, []secretWrite, error) {
+func (j credentialsJob) pendingWrites(ctx context.Context, c *v1alpha1.TalosCluster, p *clusterPKI) ([]string, []secretWrite, error) {
 	if !hasLimitedCredentials(c) {
 		return nil, nil, nil
 	}
@@ -116,7 +116,7 @@ func (j credentialsJob) pendingWrites(ctx context.Context, c *v1alpha1.TalosClus
 }
 
 // nextWrite returns the write that a Secret needs, if any. s has no resource version if the Secret does not exist.
-func (j credentialsJob) nextWrite(c *v1alpha1.TalosCluster, p *pki, s *corev1.Secret, w desiredCredentials) []secretWrite {
+func (j credentialsJob) nextWrite(c *v1alpha1.TalosCluster, p *clusterPKI, s *corev1.Secret, w desiredCredentials) []secretWrite {
 	if w.limited == nil {
 		return []secretWrite{func(ctx context.Context) error {
 			return client.IgnoreNotFound(j.kube.Delete(ctx, s, client.Preconditions{UID: new(s.GetUID())}))
@@ -149,7 +149,7 @@ func (j credentialsJob) nextWrite(c *v1alpha1.TalosCluster, p *pki, s *corev1.Se
 func (j credentialsJob) publishLimited(
 	ctx context.Context,
 	c *v1alpha1.TalosCluster,
-	p *pki,
+	p *clusterPKI,
 	s *corev1.Secret,
 	w desiredCredentials,
 ) (err error) {

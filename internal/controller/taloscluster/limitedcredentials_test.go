@@ -26,7 +26,7 @@ type limitedBench struct {
 	t       *testing.T
 	api     *writes
 	cluster *v1alpha1.TalosCluster
-	keys    *pki
+	keys    *clusterPKI
 }
 
 func newLimitedBench(t *testing.T, objects ...client.Object) *limitedBench {
@@ -46,7 +46,7 @@ func newLimitedBench(t *testing.T, objects ...client.Object) *limitedBench {
 func (b *limitedBench) useBundle(i int) {
 	b.t.Helper()
 	data, _ := bundle(b.t, i)
-	b.keys = &pki{bundle: parsedBundle(b.t, i)}
+	b.keys = &clusterPKI{bundle: parsedBundle(b.t, i)}
 	must(b.t, client.IgnoreNotFound(b.api.Delete(b.t.Context(), pkiSecret(nil))))
 	must(b.t, b.api.Create(b.t.Context(), pkiSecret(data, func(s *corev1.Secret) { s.SetFinalizers(nil) })))
 }

@@ -20,12 +20,13 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
-// A pki is the PKI of a cluster, as read from its Secret.
-type pki struct {
+// A clusterPKI is the PKI of a cluster, as read from its Secret.
+type clusterPKI struct {
 	secret *corev1.Secret
-	bundle *machineconfig.Bundle
+	bundle *pki.Bundle
 }
 
 // A pkiStore stores the PKI of each cluster in its own Secret. The Secret has no owner reference, because the garbage collector could
@@ -41,7 +42,7 @@ type pkiStore struct {
 
 // get returns the PKI of a cluster, or nil if the Secret does not exist. An unusable Secret, or the Secret of another cluster, is an
 // error and is never treated as missing.
-func (k *pkiStore) get(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, error) {
+func (k *pkiStore) get(ctx context.Context, c *v1alpha1.TalosCluster) (*clusterPKI, error) {
 	s := &corev1.Secret{}
 	nn := types.NamespacedName{Namespace: c.GetNamespace(), Name: connect.PKISecretName(c.GetName())}
 	if err := k.uncached.Get(ctx, nn, s); kerrors.IsNotFound(err) {
@@ -49,7 +50,7 @@ func (k *pkiStore) get(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, err
 	} else if err != nil {
 		return nil, fmt.Errorf("cannot read the PKI Secret %q: %w", nn.Name, err)
 	}
-	b, err := machineconfig.ParseBundle(s.Data[connect.PKISecretKey])
+	b, err := pki.ParseBundle(s.Data[connect.PKISecretKey])
 	if err != nil {
 		return nil, fmt.Errorf("cannot use key %q of the PKI Secret %q (the Secret was not modified; restore it from a backup): %w",
 			connect.PKISecretKey, nn.Name, err)
@@ -57,7 +58,7 @@ func (k *pkiStore) get(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, err
 	if b, err = b.WithRotation(s.Data[connect.PKIRotationKey]); err != nil {
 		return nil, fmt.Errorf("cannot use key %q of the PKI Secret %q: %w", connect.PKIRotationKey, nn.Name, err)
 	}
-	p := &pki{secret: s, bundle: b}
+	p := &clusterPKI{secret: s, bundle: b}
 	if err := p.checkBelongs(c); err != nil {
 		return nil, err
 	}
@@ -66,7 +67,7 @@ func (k *pkiStore) get(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, err
 
 // checkBelongs returns an error unless the PKI belongs to this cluster. A restore from a backup changes the UID of the TalosCluster, so
 // an external name that matches the cluster ID in the PKI is also accepted.
-func (p *pki) checkBelongs(c *v1alpha1.TalosCluster) error {
+func (p *clusterPKI) checkBelongs(c *v1alpha1.TalosCluster) error {
 	name, id := p.secret.GetName(), p.bundle.ClusterID()
 	if got := p.secret.GetLabels()[v1alpha1.LabelCluster]; got != c.GetName() {
 		return fmt.Errorf("the Secret %q has label %s=%q instead of %q, so it is not used as the PKI of this cluster. If it is the PKI "+
@@ -108,7 +109,7 @@ func checkNoPreviousPKI(c *v1alpha1.TalosCluster) error {
 
 // create generates or imports the PKI of a cluster and reads it back. If a concurrent or crashed process has already created the Secret,
 // that PKI is used.
-func (k *pkiStore) create(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, error) {
+func (k *pkiStore) create(ctx context.Context, c *v1alpha1.TalosCluster) (*clusterPKI, error) {
 	if p, err := k.get(ctx, c); p != nil || err != nil {
 		return p, err
 	}
@@ -145,7 +146,7 @@ func (k *pkiStore) create(ctx context.Context, c *v1alpha1.TalosCluster) (*pki, 
 // newBundleData returns the bundle for a new PKI Secret, either imported or generated, and records its origin in the annotations of s.
 func (k *pkiStore) newBundleData(ctx context.Context, c *v1alpha1.TalosCluster, s *corev1.Secret) ([]byte, error) {
 	if c.Spec.ForProvider.SecretsRef == nil {
-		b, err := machineconfig.NewBundle(c.DesiredVersions().Talos)
+		b, err := pki.NewBundle(c.DesiredVersions().Talos)
 		if err != nil {
 			return nil, fmt.Errorf("cannot generate a PKI: %w", err)
 		}
@@ -160,7 +161,7 @@ func (k *pkiStore) newBundleData(ctx context.Context, c *v1alpha1.TalosCluster, 
 	if err != nil {
 		return nil, err
 	}
-	b, err := machineconfig.ParseBundle(data)
+	b, err := pki.ParseBundle(data)
 	if err != nil {
 		return nil, fmt.Errorf("cannot import spec.forProvider.secretsRef: "+
 			"key %q of Secret %q is not a Talos secrets bundle: %w", sourceKey(c), c.Spec.ForProvider.SecretsRef.Name, err)
@@ -171,12 +172,12 @@ func (k *pkiStore) newBundleData(ctx context.Context, c *v1alpha1.TalosCluster, 
 }
 
 // isProtected reports whether the Secret has its finalizer and no owner references.
-func (p *pki) isProtected() bool {
+func (p *clusterPKI) isProtected() bool {
 	return controllerutil.ContainsFinalizer(p.secret, v1alpha1.FinalizerPKI) && len(p.secret.GetOwnerReferences()) == 0
 }
 
 // checkNotDeleted returns an error if the Secret is being deleted. Its finalizer retains it, but a deletion cannot be undone.
-func (p *pki) checkNotDeleted() error {
+func (p *clusterPKI) checkNotDeleted() error {
 	if p.secret.GetDeletionTimestamp() == nil {
 		return nil
 	}
@@ -185,7 +186,7 @@ func (p *pki) checkNotDeleted() error {
 }
 
 // protect adds the finalizer and removes owner references, for example after a restore from a backup. It does not change the keys.
-func (k *pkiStore) protect(ctx context.Context, p *pki) error {
+func (k *pkiStore) protect(ctx context.Context, p *clusterPKI) error {
 	return k.patch(ctx, p, func(s *corev1.Secret) {
 		controllerutil.AddFinalizer(s, v1alpha1.FinalizerPKI)
 		s.SetOwnerReferences(nil)
@@ -194,7 +195,7 @@ func (k *pkiStore) protect(ctx context.Context, p *pki) error {
 
 // initialTalosVersion returns the Talos version that the cluster was created with. It is empty if the desired version has the same
 // configuration contract.
-func (p *pki) initialTalosVersion(c *v1alpha1.TalosCluster) string {
+func (p *clusterPKI) initialTalosVersion(c *v1alpha1.TalosCluster) string {
 	initial := cmp.Or(p.secret.GetAnnotations()[v1alpha1.AnnotationTalosContract], p.bundle.Contract())
 	if ref := c.Spec.ForProvider.SecretsRef; ref != nil && ref.TalosVersion != "" {
 		initial = v1alpha1.NormalizeVersion(ref.TalosVersion)
@@ -209,7 +210,7 @@ func (p *pki) initialTalosVersion(c *v1alpha1.TalosCluster) string {
 // endpoint that it has had. For an imported PKI, the version comes from an exported file or the machines.
 // Endpoints are never removed, because the age of an
 // adopted cluster is unknown.
-func (p *pki) missingHistory(c *v1alpha1.TalosCluster, f facts.Cluster) map[string]string {
+func (p *clusterPKI) missingHistory(c *v1alpha1.TalosCluster, f facts.Cluster) map[string]string {
 	note, is, endpoint := map[string]string{}, p.secret.GetAnnotations(), c.Spec.ForProvider.Endpoint
 	if is[v1alpha1.AnnotationTalosContract] == "" {
 		i := slices.IndexFunc(f.Machines, func(m facts.Machine) bool { return m.IsApprovedControlPlane() && m.Config.Contract != "" })
@@ -235,12 +236,12 @@ func withEndpoint(all, endpoint string) string {
 }
 
 // recordHistory adds the annotations from missingHistory to the Secret.
-func (k *pkiStore) recordHistory(ctx context.Context, p *pki, history map[string]string) error {
+func (k *pkiStore) recordHistory(ctx context.Context, p *clusterPKI, history map[string]string) error {
 	return k.patch(ctx, p, func(s *corev1.Secret) { meta.AddAnnotations(s, history) })
 }
 
 // remove permanently deletes the Secret. It removes the finalizer last, so that the next process finds the Secret after a crash.
-func (k *pkiStore) remove(ctx context.Context, p *pki) error {
+func (k *pkiStore) remove(ctx context.Context, p *clusterPKI) error {
 	uid := p.secret.GetUID()
 	if p.secret.GetDeletionTimestamp() == nil {
 		err := k.kube.Delete(ctx, p.secret.DeepCopy(), client.Preconditions{UID: &uid})
@@ -259,12 +260,12 @@ func (k *pkiStore) remove(ctx context.Context, p *pki) error {
 	if now.GetUID() != uid {
 		return fmt.Errorf("the PKI Secret %q was replaced while it was being deleted; the new Secret was not modified", now.GetName())
 	}
-	err := k.patch(ctx, &pki{secret: now}, func(s *corev1.Secret) { controllerutil.RemoveFinalizer(s, v1alpha1.FinalizerPKI) })
+	err := k.patch(ctx, &clusterPKI{secret: now}, func(s *corev1.Secret) { controllerutil.RemoveFinalizer(s, v1alpha1.FinalizerPKI) })
 	return client.IgnoreNotFound(err)
 }
 
 // patch changes the metadata of the Secret. It fails if the Secret has changed since it was read.
-func (k *pkiStore) patch(ctx context.Context, p *pki, change func(*corev1.Secret)) error {
+func (k *pkiStore) patch(ctx context.Context, p *clusterPKI, change func(*corev1.Secret)) error {
 	after := p.secret.DeepCopy()
 	change(after)
 	if err := optimistic.Patch(ctx, k.kube, p.secret, after); err != nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/agefile"
 	"github.com/maesh/provider-ichor/internal/connect"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // keyIdentity is the key of the Secret in secretsRef that holds the age identity for an encrypted bundle.
@@ -46,7 +46,7 @@ func sourceKey(c *v1alpha1.TalosCluster) string {
 
 // checkSource returns an error if the import source is neither the file that the PKI was created from nor a copy of the current PKI. The
 // import happens only once, so a change of the source never modifies the PKI.
-func (k *pkiStore) checkSource(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) error {
+func (k *pkiStore) checkSource(ctx context.Context, c *v1alpha1.TalosCluster, p *clusterPKI) error {
 	imported, kept, ref := p.secret.GetAnnotations()[v1alpha1.AnnotationInputsDigest], p.secret.GetName(), c.Spec.ForProvider.SecretsRef
 	switch {
 	case ref == nil && imported == "":
@@ -63,7 +63,7 @@ func (k *pkiStore) checkSource(ctx context.Context, c *v1alpha1.TalosCluster, p 
 		return nil
 	}
 	// A PKI Secret that was restored from a backup has no digest, and its CAs may have been rotated since the import.
-	source, err := machineconfig.ParseBundle(data)
+	source, err := pki.ParseBundle(data)
 	if err == nil && (hasSameKeys(source, p.bundle) || (imported == "" && source.ClusterID() == p.bundle.ClusterID())) {
 		return nil
 	}
@@ -71,7 +71,7 @@ func (k *pkiStore) checkSource(ctx context.Context, c *v1alpha1.TalosCluster, p 
 		"Secret %q remains unchanged. Restore the original bundle", ref.Name, kept)
 }
 
-func hasSameKeys(a, b *machineconfig.Bundle) bool {
+func hasSameKeys(a, b *pki.Bundle) bool {
 	x, xErr := a.Marshal()
 	y, yErr := b.Marshal()
 	return xErr == nil && yErr == nil && bytes.Equal(x, y)

@@ -42,7 +42,7 @@ func (e *external) dueRenewalRequest(c *v1alpha1.TalosCluster) (*time.Time, erro
 }
 
 // endRenewalTask returns the task that ends a renewal request, or nil while the limited credentials are not renewed yet.
-func (e *external) endRenewalTask(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) (task, error) {
+func (e *external) endRenewalTask(ctx context.Context, c *v1alpha1.TalosCluster, p *clusterPKI) (task, error) {
 	_, writes, err := credentialsJob{kube: e.kube, uncached: e.uncached, clock: e.clock}.pendingWrites(ctx, c, p)
 	if err != nil || len(writes) > 0 {
 		return nil, err

@@ -16,7 +16,7 @@ import (
 
 // observeSelfManagement reports whether the management cluster has the Kubernetes CA of this cluster. The comparison needs no request, so
 // its result is also known while the cluster endpoint is down. Crossplane does not allow a provider to read the UID of a namespace.
-func (e *external) observeSelfManagement(c *v1alpha1.TalosCluster, p *pki) {
+func (e *external) observeSelfManagement(c *v1alpha1.TalosCluster, p *clusterPKI) {
 	c.Status.AtProvider.SelfManaged = shareCertificate(e.managementCA, p.bundle.K8sCA())
 	switch {
 	case c.Status.AtProvider.SelfManaged && p.isSaved():
@@ -35,7 +35,7 @@ func exportAdvice(c *v1alpha1.TalosCluster) string {
 }
 
 // isSaved reports whether the PKI equals the imported file, or the file that a user has saved. Only an exported file has endpoints.
-func (p *pki) isSaved() bool {
+func (p *clusterPKI) isSaved() bool {
 	current, notes := connect.PKIDigest(p.secret.Data[connect.PKISecretKey]), p.secret.GetAnnotations()
 	return current == notes[v1alpha1.AnnotationInputsDigest] || current == notes[v1alpha1.AnnotationSavedPKI] || len(p.bundle.Endpoints()) > 0
 }

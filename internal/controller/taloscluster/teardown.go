@@ -28,7 +28,7 @@ const (
 
 // observeTeardown reports whether the PKI or any machine remains. It reads as few objects as possible, because any object that the
 // teardown does not need may already be deleted.
-func (e *external) observeTeardown(ctx context.Context, c *v1alpha1.TalosCluster, p *pki) (managed.ExternalObservation, error) {
+func (e *external) observeTeardown(ctx context.Context, c *v1alpha1.TalosCluster, p *clusterPKI) (managed.ExternalObservation, error) {
 	f, err := e.survey.Objects(ctx, name(c))
 	if err != nil {
 		return managed.ExternalObservation{}, fmt.Errorf("cannot list the machines of the cluster: %w", err)

@@ -21,13 +21,13 @@ import (
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 	"github.com/maesh/provider-ichor/internal/test/lagging"
 )
 
 // testBundle is made once: its keys take a while.
-var testBundle = sync.OnceValues(func() (*machineconfig.Bundle, error) { return machineconfig.NewBundle("v1.13.9") })
+var testBundle = sync.OnceValues(func() (*pki.Bundle, error) { return pki.NewBundle("v1.13.9") })
 
 // newConfigured returns a bench whose machines run what is declared.
 func newConfigured(t *testing.T, controlPlanes, workers []string) *bench {

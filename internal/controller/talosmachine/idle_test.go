@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // TestIdleMachineIsNotRendered: what was found to agree is taken to, until either side moves.
@@ -23,7 +23,7 @@ func TestIdleMachineIsNotRendered(t *testing.T) {
 			b.change("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Node.Labels = map[string]string{"rack": "7"} })
 		}},
 		"Secrets": {move: func(t *testing.T, b *bench) {
-			other, err := machineconfig.NewBundle("v1.13.9")
+			other, err := pki.NewBundle("v1.13.9")
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -39,7 +39,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/survey/drift"
 	"github.com/maesh/provider-ichor/internal/talos"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/lab"
@@ -62,7 +62,7 @@ type bench struct {
 	t *testing.T
 
 	// bundle is the PKI of the cluster, and site what its provider config says of drains.
-	bundle *machineconfig.Bundle
+	bundle *pki.Bundle
 	site   v1alpha1.MachineDrain
 	// closed is why the Kubernetes API cannot even be opened.
 	closed error
@@ -243,7 +243,7 @@ func (d clusterClients) Kubernetes() (kubernetes.Interface, error) { return d.b.
 
 func (d clusterClients) Objects() (dynamic.Interface, error) { return d.b.Access().Objects() }
 
-func (d clusterClients) Bundle() *machineconfig.Bundle { return d.b.bundle }
+func (d clusterClients) Bundle() *pki.Bundle { return d.b.bundle }
 
 func (clusterClients) Watch(_ context.Context, _ string, _ func(talos.StateDigest), ended func(error)) {
 	ended(errors.New("machines of this test are polled"))

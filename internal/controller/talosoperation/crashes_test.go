@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
@@ -254,7 +254,7 @@ func renewing(t *testing.T) ordeal {
 func rotating(t *testing.T) ordeal {
 	w := newWorld(t, 3, rotatesCA("Kubernetes"))
 	talos, kubernetes := withPKI(t, w)
-	var phases []machineconfig.RotationPhase
+	var phases []pki.RotationPhase
 	takesOn := func() {
 		if r := (clients{w: w}).Bundle().Rotation(); r != nil && !slices.Contains(phases, r.Phase) {
 			phases = append(phases, r.Phase)
@@ -262,7 +262,7 @@ func rotating(t *testing.T) ordeal {
 		w.takeOn()
 	}
 	return ordeal{world: w, besides: takesOn, holds: func() {
-		want := []machineconfig.RotationPhase{machineconfig.RotationAccept, machineconfig.RotationSwap, machineconfig.RotationDrop}
+		want := []pki.RotationPhase{pki.RotationAccept, pki.RotationSwap, pki.RotationDrop}
 		b := (clients{w: w}).Bundle()
 		if !slices.Equal(phases, want) || b.Rotation() != nil || bytes.Equal(b.K8sCA(), kubernetes) || !bytes.Equal(b.OSCA(), talos) {
 			t.Errorf("phases %q, then %v, another authority: %t", phases, b.Rotation(), !bytes.Equal(b.K8sCA(), kubernetes))

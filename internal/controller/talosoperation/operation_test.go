@@ -36,7 +36,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/migrate"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/survey"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/lab"
@@ -170,10 +170,10 @@ func (c clients) MaintenanceSession(address, _ string) act.MaintenanceSession {
 
 func (c clients) Kubernetes() (kubernetes.Interface, error) { return c.w.Kube, nil }
 
-func (c clients) Bundle() *machineconfig.Bundle {
+func (c clients) Bundle() *pki.Bundle {
 	s := &corev1.Secret{}
 	c.w.must(c.w.mgmt.Get(context.Background(), types.NamespacedName{Namespace: namespace, Name: connect.PKISecretName(clusterName)}, s))
-	b, err := machineconfig.ParseBundle(s.Data[connect.PKISecretKey])
+	b, err := pki.ParseBundle(s.Data[connect.PKISecretKey])
 	c.w.must(err)
 	b, err = b.WithRotation(s.Data[connect.PKIRotationKey])
 	c.w.must(err)

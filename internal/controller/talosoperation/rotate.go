@@ -26,7 +26,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/survey"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // rotate advances a CA rotation to its next phase once every machine has applied the current phase.
@@ -88,9 +88,9 @@ func (p *reconcileState) observeRotation(
 }
 
 // fingerprint returns a hash of the CAs that clients of the given API trust.
-func fingerprint(b *machineconfig.Bundle, of v1alpha1.Authority) string {
+func fingerprint(b *pki.Bundle, of v1alpha1.Authority) string {
 	trusted := b.OSCA()
-	if machineconfig.CAKind(of) == machineconfig.KubernetesCA {
+	if pki.CAKind(of) == pki.KubernetesCA {
 		trusted = b.K8sCA()
 	}
 	sum := sha256.Sum256(trusted)
@@ -99,9 +99,9 @@ func fingerprint(b *machineconfig.Bundle, of v1alpha1.Authority) string {
 
 // checkConnectionSecret returns why the connection Secret, or a Secret with limited credentials, lacks the credentials of the current
 // phase. It is empty if all have them.
-func (p *reconcileState) checkConnectionSecret(ctx context.Context, cluster *v1alpha1.TalosCluster, b *machineconfig.Bundle) string {
+func (p *reconcileState) checkConnectionSecret(ctx context.Context, cluster *v1alpha1.TalosCluster, b *pki.Bundle) string {
 	key := xpv2.CredentialsSecretCAKey
-	if b.Rotation().Of == machineconfig.TalosCA {
+	if b.Rotation().Of == pki.TalosCA {
 		key = "talosconfig"
 	}
 	for _, name := range cluster.Status.AtProvider.CredentialSecrets {
@@ -131,7 +131,7 @@ func (p *reconcileState) checkConnectionSecret(ctx context.Context, cluster *v1a
 
 // recordPhase annotates the TalosCluster with the current phase, which makes its machines compare their configurations again. It reports
 // whether the annotation was already up to date.
-func (p *reconcileState) recordPhase(ctx context.Context, cluster *v1alpha1.TalosCluster, r *machineconfig.Rotation) (bool, error) {
+func (p *reconcileState) recordPhase(ctx context.Context, cluster *v1alpha1.TalosCluster, r *pki.Rotation) (bool, error) {
 	phase := r.Label()
 	if cluster.GetAnnotations()[v1alpha1.AnnotationRotation] == phase {
 		return true, nil
@@ -165,7 +165,7 @@ func (p *reconcileState) runRotation(
 func (p *reconcileState) nextPhase(
 	ctx context.Context,
 	cluster *v1alpha1.TalosCluster,
-	checked *machineconfig.Bundle,
+	checked *pki.Bundle,
 	repeatAccept bool,
 ) error {
 	s := &corev1.Secret{}
@@ -178,7 +178,7 @@ func (p *reconcileState) nextPhase(
 	if repeatAccept {
 		err = connect.RepeatAccept(after.Data, checked)
 	} else {
-		err = connect.Advance(after.Data, checked, machineconfig.CAKind(p.op.Spec.Authority))
+		err = connect.Advance(after.Data, checked, pki.CAKind(p.op.Spec.Authority))
 	}
 	if err != nil {
 		return err
@@ -194,7 +194,7 @@ type rotationWorkflow struct {
 	*reconcileState
 	cluster *v1alpha1.TalosCluster
 	// bundle is the PKI that the machines were checked against.
-	bundle *machineconfig.Bundle
+	bundle *pki.Bundle
 	r      rotation.Rotation
 }
 

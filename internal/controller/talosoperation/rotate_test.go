@@ -19,6 +19,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 )
 
@@ -29,7 +30,7 @@ func rotatesCA(of v1alpha1.Authority) v1alpha1.TalosOperationSpec {
 // withPKI gives the cluster one, made as for an old Talos, which takes no time. It returns the authorities of both APIs.
 func withPKI(t *testing.T, w *world) (talosCA, kubernetesCA []byte) {
 	t.Helper()
-	b, err := machineconfig.Sample()
+	b, err := pki.Sample()
 	w.must(err)
 	data, err := b.Marshal()
 	w.must(err)
@@ -64,7 +65,7 @@ func (w *world) takeOn() {
 }
 
 // render returns a machine configuration with the CAs of a bundle.
-func (w *world) render(b *machineconfig.Bundle, name string) []byte {
+func (w *world) render(b *pki.Bundle, name string) []byte {
 	w.t.Helper()
 	const version = "v1.13.9"
 	data, err := machineconfig.Render(machineconfig.Input{
@@ -77,9 +78,9 @@ func (w *world) render(b *machineconfig.Bundle, name string) []byte {
 }
 
 // rotated passes until the rotation is over, and returns the phases that it had.
-func (w *world) rotated() []machineconfig.RotationPhase {
+func (w *world) rotated() []pki.RotationPhase {
 	w.t.Helper()
-	var phases []machineconfig.RotationPhase
+	var phases []pki.RotationPhase
 	w.until("it is over", func(op *v1alpha1.TalosOperation) bool {
 		if r := (clients{w: w}).Bundle().Rotation(); r != nil && !slices.Contains(phases, r.Phase) {
 			phases = append(phases, r.Phase)
@@ -121,7 +122,7 @@ func TestPartialRotationIsResumed(t *testing.T) {
 	for range 3 {
 		w.pass()
 	}
-	if r := (clients{w: w}).Bundle().Rotation(); r.Phase != machineconfig.RotationAccept {
+	if r := (clients{w: w}).Bundle().Rotation(); r.Phase != pki.RotationAccept {
 		t.Errorf("no machine has taken it on, and it is a %v", r)
 	}
 	w.rotated()
@@ -131,7 +132,7 @@ func TestPartialRotationIsResumed(t *testing.T) {
 }
 
 // reachPhase runs a rotation until the PKI is in a phase, and then gives that phase to every machine.
-func (w *world) reachPhase(phase machineconfig.RotationPhase) {
+func (w *world) reachPhase(phase pki.RotationPhase) {
 	w.t.Helper()
 	w.until("phase "+string(phase)+" has started", func(*v1alpha1.TalosOperation) bool {
 		if strings.HasSuffix(w.cluster().GetAnnotations()[v1alpha1.AnnotationRotation], "/"+string(phase)) {
@@ -170,7 +171,7 @@ func TestRotationWaitsForEveryDisk(t *testing.T) {
 		}},
 		"OtherMachine": {want: "has UUID other", change: func(_ *world, m *fakecluster.Machine, _ []byte) { m.UUID = "other" }},
 	}
-	phases := []machineconfig.RotationPhase{machineconfig.RotationAccept, machineconfig.RotationSwap, machineconfig.RotationDrop}
+	phases := []pki.RotationPhase{pki.RotationAccept, pki.RotationSwap, pki.RotationDrop}
 	for name, tc := range cases {
 		for _, phase := range phases {
 			t.Run(name+"/"+string(phase), func(t *testing.T) {
@@ -203,7 +204,7 @@ func inheritsDrop(t *testing.T) ordeal {
 	w := newWorld(t, 1, rotatesCA("Talos"))
 	withPKI(t, w)
 	original := w.render(clients{w: w}.Bundle(), "w-1")
-	w.reachPhase(machineconfig.RotationSwap)
+	w.reachPhase(pki.RotationSwap)
 	pki := &corev1.Secret{}
 	w.must(w.mgmt.Get(t.Context(), types.NamespacedName{Namespace: namespace, Name: connect.PKISecretName(clusterName)}, pki))
 	pki.Data[connect.PKIRotationKey] = bytes.Replace(pki.Data[connect.PKIRotationKey], []byte("verified: true"), []byte("verified: false"), 1)

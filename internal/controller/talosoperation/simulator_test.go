@@ -38,6 +38,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/simulator"
@@ -151,7 +152,7 @@ func (s *simulation) declare(mgmt client.Client) *v1alpha1.TalosCluster {
 	s.fleet, err = simulator.NewFleet(simulator.Options{Dir: s.t.TempDir(), Subnet: subnet, Scale: 30})
 	s.must(err)
 	s.t.Cleanup(func() { s.must(s.fleet.Close()) })
-	bundle, err := machineconfig.NewBundle(version)
+	bundle, err := pki.NewBundle(version)
 	s.must(err)
 	pki, err := bundle.Marshal()
 	s.must(err)

@@ -8,7 +8,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // Clients give access to the machines and the settings of one cluster. They connect on the first call.
@@ -19,7 +19,7 @@ type Clients interface {
 	// Watch reports the state of a machine and each change, until the context or the connection ends.
 	Watch(ctx context.Context, address string, notify func(talos.StateDigest), ended func(error))
 	// Bundle returns the PKI of the cluster, or nil if the provider does not have it.
-	Bundle() *machineconfig.Bundle
+	Bundle() *pki.Bundle
 	// GivenCredentials reports whether the clients use credentials from the ProviderConfig.
 	GivenCredentials() bool
 	// TakenOn returns an error unless a machine serves clients as the current phase of a CA rotation requires.

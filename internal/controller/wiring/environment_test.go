@@ -26,6 +26,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/test/simulator"
 )
@@ -43,7 +44,7 @@ var nextInstaller = installer.Spec{Version: "v1.13.10"}.Default()
 type environment struct {
 	t      *testing.T
 	fleet  *simulator.Fleet
-	bundle *machineconfig.Bundle
+	bundle *pki.Bundle
 }
 
 func must(t *testing.T, err error) {
@@ -59,7 +60,7 @@ func newEnvironment(t *testing.T) *environment {
 	fleet, err := simulator.NewFleet(simulator.Options{Dir: t.TempDir(), Subnet: subnet, Scale: 600, Light: true})
 	must(t, err)
 	t.Cleanup(func() { must(t, fleet.Close()) })
-	bundle, err := machineconfig.NewBundle("v1.6.0") // This version has no RSA key, which is slow to generate.
+	bundle, err := pki.NewBundle("v1.6.0") // This version has no RSA key, which is slow to generate.
 	must(t, err)
 	return &environment{t: t, fleet: fleet, bundle: bundle}
 }

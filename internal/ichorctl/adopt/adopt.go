@@ -17,6 +17,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig/adapt"
 )
 
 // maxConcurrency is the number of machines that are queried concurrently.
@@ -107,7 +108,7 @@ func readMachine(ctx context.Context, api API, address string) (Machine, error) 
 	case config.Active == nil:
 		return Machine{}, fmt.Errorf("the machine at %s has no active configuration", address)
 	}
-	if m.parsed, err = machineconfig.ReadBack(config.Active); err != nil {
+	if m.parsed, err = adapt.ReadBack(config.Active); err != nil {
 		return Machine{}, fmt.Errorf("cannot parse the configuration of the machine at %s: %w", address, err)
 	}
 	m.config = config.Active

@@ -17,6 +17,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/imagefactory"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
@@ -43,9 +44,9 @@ func (b box) Config(context.Context) (talos.Config, error) {
 }
 
 // keys of a cluster that began with a version of Talos.
-func keys(t *testing.T, version string) *machineconfig.Bundle {
+func keys(t *testing.T, version string) *pki.Bundle {
 	t.Helper()
-	b, err := machineconfig.Sample()
+	b, err := pki.Sample()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +54,7 @@ func keys(t *testing.T, version string) *machineconfig.Bundle {
 }
 
 // made is the configuration of a machine of a cluster that began with some Talos, and has patches of people.
-func made(t *testing.T, b *machineconfig.Bundle, name, role string, patches ...string) []byte {
+func made(t *testing.T, b *pki.Bundle, name, role string, patches ...string) []byte {
 	t.Helper()
 	in := machineconfig.Input{
 		Bundle: b, ClusterName: "old", Endpoint: "https://192.0.2.10:6443", KubernetesVersion: "v1.35.4", TalosVersion: b.Contract(),

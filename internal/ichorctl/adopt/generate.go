@@ -18,6 +18,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/ichorctl/pins"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 const (
@@ -34,7 +35,7 @@ type Manifests struct {
 	Cluster  *v1alpha1.TalosCluster
 	Machines []MachineManifest
 
-	bundle *machineconfig.Bundle
+	bundle *pki.Bundle
 }
 
 // A MachineManifest is a generated TalosMachine with the changes that adoption would make to the machine.
@@ -58,7 +59,7 @@ func Generate(namespace, name string, found []Machine) (*Manifests, error) {
 			"control plane address with --machines")
 	}
 	first := found[i]
-	bundle, err := machineconfig.BundleOf(first.config)
+	bundle, err := pki.BundleOf(first.config)
 	if err != nil {
 		return nil, fmt.Errorf("cannot extract the cluster secrets from %s: %w", first.name(), err)
 	}

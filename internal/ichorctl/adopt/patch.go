@@ -10,6 +10,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig/adapt"
 )
 
 // renderInput returns the input from which the provider would render the configuration of a machine.
@@ -29,10 +30,10 @@ func (d *Manifests) renderInput(m MachineManifest) machineconfig.Input {
 // generatePatches adds the patches that preserve the active configuration of each machine. Common patches go into the TalosCluster,
 // unless per-machine patches would change fewer machines.
 func (d *Manifests) generatePatches() {
-	adaptations := make([]machineconfig.Adaptation, len(d.Machines))
+	adaptations := make([]adapt.Adaptation, len(d.Machines))
 	for i, m := range d.Machines {
 		// If rendering fails, the machine gets no patches, and its Changes report the error.
-		adaptations[i], _ = machineconfig.AdaptTo(d.renderInput(m))
+		adaptations[i], _ = adapt.To(d.renderInput(m))
 	}
 	d.setSharedPatches(adaptations)
 	if changed := d.computeChanges(); changed > 0 {
@@ -54,7 +55,7 @@ func (d *Manifests) clearPatches() {
 }
 
 // setMachinePatches puts all patches into the individual TalosMachines.
-func (d *Manifests) setMachinePatches(adaptations []machineconfig.Adaptation) {
+func (d *Manifests) setMachinePatches(adaptations []adapt.Adaptation) {
 	d.clearPatches()
 	for i, m := range d.Machines {
 		m.Spec.ForProvider.ConfigPatches = d.buildPatches(m.GetName(), adaptations[i])
@@ -62,11 +63,11 @@ func (d *Manifests) setMachinePatches(adaptations []machineconfig.Adaptation) {
 }
 
 // setSharedPatches puts each patch into the widest scope that shares it: all machines, one role or one machine.
-func (d *Manifests) setSharedPatches(adaptations []machineconfig.Adaptation) {
-	left := append([]machineconfig.Adaptation{}, adaptations...)
+func (d *Manifests) setSharedPatches(adaptations []adapt.Adaptation) {
+	left := append([]adapt.Adaptation{}, adaptations...)
 	share := func(scope v1alpha1.PatchScope, of func(MachineManifest) bool) {
 		var which []int
-		var some []machineconfig.Adaptation
+		var some []adapt.Adaptation
 		for i, m := range d.Machines {
 			if of(m) {
 				which, some = append(which, i), append(some, left[i])
@@ -75,7 +76,7 @@ func (d *Manifests) setSharedPatches(adaptations []machineconfig.Adaptation) {
 		if len(which) < 2 {
 			return
 		}
-		common, rest := machineconfig.ExtractCommon(some)
+		common, rest := adapt.ExtractCommon(some)
 		for i, at := range which {
 			left[at] = rest[i]
 		}
@@ -94,7 +95,7 @@ func (d *Manifests) setSharedPatches(adaptations []machineconfig.Adaptation) {
 }
 
 // buildPatches converts an adaptation to ConfigPatches. Patches that may contain secrets are stored in the Secret.
-func (d *Manifests) buildPatches(of string, a machineconfig.Adaptation) []v1alpha1.ConfigPatch {
+func (d *Manifests) buildPatches(of string, a adapt.Adaptation) []v1alpha1.ConfigPatch {
 	var all []v1alpha1.ConfigPatch
 	for i, p := range a.Patches() {
 		if !p.Secret {

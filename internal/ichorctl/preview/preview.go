@@ -17,6 +17,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/validation"
 )
 
@@ -310,7 +311,7 @@ func effectOf(is machineconfig.Comparison, restarted []string) Effect {
 
 // render renders the configuration of a machine with sample keys, and without the patches that cannot be read.
 func render(s source) ([]byte, error) {
-	bundle, err := machineconfig.Sample()
+	bundle, err := pki.Sample()
 	if err != nil {
 		return nil, err
 	}
@@ -324,7 +325,7 @@ func render(s source) ([]byte, error) {
 }
 
 // renderWith renders the configuration of a machine with the patches for which read returns a text.
-func (s source) renderWith(bundle *machineconfig.Bundle, read func(spec.Patch) ([]byte, bool)) ([]byte, error) {
+func (s source) renderWith(bundle *pki.Bundle, read func(spec.Patch) ([]byte, bool)) ([]byte, error) {
 	c, m := s.cluster.DeepCopy(), s.machine
 	delete(c.Annotations, v1alpha1.AnnotationKubelets) // Kubelets are upgraded later. Show their final version.
 	in := spec.Input(c, m, "")

@@ -14,6 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // A Rendering holds the configurations of one cluster.
@@ -51,7 +52,7 @@ func (f *Files) FormVersion(key types.NamespacedName) string {
 
 // Render validates a cluster in the files and returns the first configuration of each listed machine. If bundle is nil, the
 // configurations have placeholders, and omit the patches in Secrets. Otherwise all patches must be in the files.
-func (f *Files) Render(ctx context.Context, key types.NamespacedName, bundle *machineconfig.Bundle) (Rendering, error) {
+func (f *Files) Render(ctx context.Context, key types.NamespacedName, bundle *pki.Bundle) (Rendering, error) {
 	diff, err := f.Compare(ctx, key, ClusterObjects{})
 	if err != nil {
 		return Rendering{}, err
@@ -78,14 +79,14 @@ func (f *Files) Render(ctx context.Context, key types.NamespacedName, bundle *ma
 	return r, nil
 }
 
-func (f *Files) renderMachine(s source, bundle *machineconfig.Bundle) (data []byte, omitted []string, err error) {
+func (f *Files) renderMachine(s source, bundle *pki.Bundle) (data []byte, omitted []string, err error) {
 	if bundle == nil {
 		secrets, configMaps := describeUnread(s)
 		if data, err = render(s); err != nil {
 			return nil, nil, err
 		}
-		sample, _ := machineconfig.Sample() // The rendering has used it.
-		data, err = sample.WithPlaceholders(data)
+		sample, _ := pki.Sample() // The rendering has used it.
+		data, err = machineconfig.WithPlaceholders(sample, data)
 		return data, append(secrets, configMaps...), err
 	}
 	data, err = s.renderWith(bundle, func(p spec.Patch) ([]byte, bool) {

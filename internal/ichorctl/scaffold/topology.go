@@ -24,6 +24,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
@@ -191,7 +192,7 @@ func validateTopology(t *topology.TalosTopology) error {
 	if err := cmp.Or(roster.CheckName(t.GetName()), roster.CheckDuplicates(machines)); err != nil {
 		return err
 	}
-	bundle, err := machineconfig.Sample()
+	bundle, err := pki.Sample()
 	if err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // lists are the kinds of lists that an API server with everything has.
@@ -127,7 +127,7 @@ func unpacked(t *testing.T, b *Bundle) map[string]string {
 
 // TestBundleContainsNoSecrets puts the keys of a cluster wherever one could be, and a password that looks like nothing.
 func TestBundleContainsNoSecrets(t *testing.T) {
-	sample, err := machineconfig.Sample()
+	sample, err := pki.Sample()
 	if err != nil {
 		t.Fatal(err)
 	}

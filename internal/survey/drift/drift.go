@@ -287,7 +287,7 @@ func (c *comparison) compareActive(ctx context.Context) error {
 // setDifference describes the change from the running configuration to the desired one.
 func (c *comparison) setDifference(active machineconfig.Comparison, desired, running []byte) {
 	config := &c.result.Config
-	config.Active, config.Change = facts.Of(active.Equal), c.Access.Bundle().ChangeName(active)
+	config.Active, config.Change = facts.Of(active.Equal), active.Name(c.Access.Bundle())
 	config.NeedsReboot = facts.Unknown[bool]("it is unknown whether Talos can apply this change without a reboot")
 	if active.NeedsReboot == machineconfig.Yes || active.NeedsReboot == machineconfig.No {
 		config.NeedsReboot = facts.Of(active.NeedsReboot == machineconfig.Yes)

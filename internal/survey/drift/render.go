@@ -14,12 +14,13 @@ import (
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // Access holds the PKI and the settings of a cluster.
 type Access interface {
 	// Bundle is nil if the provider does not have the PKI.
-	Bundle() *machineconfig.Bundle
+	Bundle() *pki.Bundle
 	ImageFactory() string
 	Drain() v1alpha1.MachineDrain
 	KeepsSnapshots() bool

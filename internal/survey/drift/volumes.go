@@ -43,7 +43,7 @@ func (c *comparison) readVolumes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	config.Volumes, c.result.Keys = existingVolumes(statuses, running, desired, c.Live.Stage == "running"), c.Access.Bundle().KeysName(running)
+	config.Volumes, c.result.Keys = existingVolumes(statuses, running, desired, c.Live.Stage == "running"), machineconfig.KeysName(c.Access.Bundle(), running)
 	if config.Keys = (configure.Keys{Unmodified: c.actual.Unmodified, Changed: record.Changed}); record.Keys == c.result.Keys {
 		if config.Keys.ActiveIn = record.BootID; c.Clock.Since(record.EnrolledAt.Time) < keyTestValidity {
 			config.Keys.EnrolledIn = record.EnrolledIn

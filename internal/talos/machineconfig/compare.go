@@ -2,9 +2,7 @@ package machineconfig
 
 import (
 	"bytes"
-	"crypto/hmac"
 	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"hash"
 	"maps"
@@ -13,6 +11,9 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
+
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // maxDiffLines and maxDiffBytes limit the size of a diff, because it is stored in the status of an object.
@@ -54,21 +55,21 @@ func Compare(desired, actual []byte) (Comparison, error) {
 	if bytes.Equal(desired, actual) {
 		return Comparison{Equal: true, NeedsReboot: No}, nil
 	}
-	known := normalize(&desired, &actual)
-	want, err := parseDocuments(desired)
+	known := Normalize(&desired, &actual)
+	want, err := doctree.Parse(desired)
 	if err != nil {
 		return Comparison{}, fmt.Errorf("cannot read the desired machine configuration: %w", err)
 	}
-	have, err := parseDocuments(actual)
+	have, err := doctree.Parse(actual)
 	if err != nil {
 		return Comparison{}, fmt.Errorf("cannot read the running machine configuration: %w", err)
 	}
 	for _, at := range installers {
-		prune(findDocument(have, at.document), at.main.child("image"))
-		prune(findDocument(want, at.document), at.main.child("image"))
+		doctree.Prune(doctree.Find(have, at.document), at.main.Child("image"))
+		doctree.Prune(doctree.Find(want, at.document), at.main.Child("image"))
 	}
-	d := diff{known: known, secrets: secretsIn(documentTree(want), documentTree(have)), digest: sha256.New(), effects: newEffects(have, want)}
-	walkDifferences(documentTree(have), documentTree(want), nil, d.add)
+	d := diff{known: known, secrets: secretsIn(doctree.Merge(want), doctree.Merge(have)), digest: sha256.New(), effects: newEffects(have, want)}
+	doctree.WalkDifferences(doctree.Merge(have), doctree.Merge(want), nil, d.add)
 	return Comparison{
 		Equal:       d.count == 0,
 		NeedsReboot: d.effects.reboot,
@@ -91,26 +92,23 @@ func (c Comparison) Explained() string {
 // installers lists the paths at which a configuration specifies the installer image.
 var installers = []struct {
 	document string
-	main     path
+	main     doctree.Path
 }{
-	{mainDocument, path{"machine", "install"}}, {runtime.UnattendedInstallConfigKind, path{"installer"}},
+	{doctree.Main, doctree.Path{"machine", "install"}}, {runtime.UnattendedInstallConfigKind, doctree.Path{"installer"}},
 }
 
-// ChangeName returns an identifier for a diff, or an empty string if the configurations are equal. Machines that need the same change get
-// the same identifier. The identifier reveals no configuration values.
-func (b *Bundle) ChangeName(c Comparison) string {
+// Name returns an identifier for the diff, or an empty string if the configurations are equal. Machines that need the same change get the
+// same identifier. The identifier reveals no configuration values.
+func (c Comparison) Name(b *pki.Bundle) string {
 	if c.Equal {
 		return ""
 	}
-	const readable = 8 // Eight bytes are enough to distinguish the changes in one cluster.
-	h := hmac.New(sha256.New, []byte(b.secrets.Cluster.Secret))
-	h.Write(c.digest)
-	return hex.EncodeToString(h.Sum(nil)[:readable])
+	return b.Name(c.digest)
 }
 
-// normalize re-encodes the configurations with the Talos types, so that equivalent values have the same representation. It reports
+// Normalize re-encodes the configurations with the Talos types, so that equivalent values have the same representation. It reports
 // whether those types support every field. If they do not, all configurations are left unchanged.
-func normalize(configs ...*[]byte) bool {
+func Normalize(configs ...*[]byte) bool {
 	written := make([][]byte, len(configs))
 	for i, c := range configs {
 		loaded, err := configloader.NewFromBytes(*c)
@@ -127,15 +125,6 @@ func normalize(configs ...*[]byte) bool {
 	return true
 }
 
-// documentTree returns a single tree of all documents, keyed by ID.
-func documentTree(all []document) any {
-	tree := map[string]any{}
-	for _, d := range all {
-		tree[d.id] = d.body
-	}
-	return tree
-}
-
 // A diff accumulates the differences between two configurations.
 type diff struct {
 	known   bool
@@ -148,7 +137,7 @@ type diff struct {
 	effects *effects
 }
 
-func (d *diff) add(at path, have, want any) {
+func (d *diff) add(at doctree.Path, have, want any) {
 	d.count++
 	d.effects.add(at)
 	fmt.Fprintf(d.digest, "%q %v %v\n", at, have, want) // fmt prints maps in key order, so the digest is deterministic.
@@ -164,14 +153,14 @@ func (d *diff) add(at path, have, want any) {
 }
 
 // fieldName returns a path as users write it, without the ID of the main document.
-func fieldName(at path) path {
-	if at[0] == mainDocument {
+func fieldName(at doctree.Path) doctree.Path {
+	if at[0] == doctree.Main {
 		return at[1:]
 	}
 	return at
 }
 
-func (d *diff) line(at path, have, want any) string {
+func (d *diff) line(at doctree.Path, have, want any) string {
 	name := fieldName(at)
 	value := func(v any) string {
 		if !d.known {

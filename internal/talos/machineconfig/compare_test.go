@@ -8,6 +8,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 func compare(t *testing.T, desired, actual []byte) Comparison {
@@ -78,7 +80,7 @@ func TestChangeName(t *testing.T) {
 	machine := func(name, role string, patch ...string) []byte {
 		return render(t, func(in *Input) { in.Hostname, in.Role, in.Patches = name, role, patches(patch...) })
 	}
-	change := func(desired, actual []byte) string { return testBundle(t).ChangeName(compare(t, desired, actual)) }
+	change := func(desired, actual []byte) string { return compare(t, desired, actual).Name(testBundle(t)) }
 	password := func(p string) string {
 		return "machine:\n  registries:\n    config:\n      r.example.org:\n        auth: {username: u, password: " + p + "}\n"
 	}
@@ -99,10 +101,10 @@ func TestChangeName(t *testing.T) {
 			t.Errorf("%s: the name of the change is wrong", reason)
 		}
 	}
-	if another, err := NewBundle(
+	if another, err := pki.NewBundle(
 		"v1.6.0",
 	); err != nil ||
-		another.ChangeName(compare(t, machine("w-1", RoleWorker, sysctl), machine("w-1", RoleWorker))) == name {
+		compare(t, machine("w-1", RoleWorker, sysctl), machine("w-1", RoleWorker)).Name(another) == name {
 		t.Errorf("who knows the name could guess the value (%v)", err)
 	}
 }

@@ -11,8 +11,8 @@ import (
 // if that is unknown. If the running version is older, the running version is used instead.
 func (in *Input) contract() (*config.VersionContract, error) {
 	c, err := contractOf("versions.talos", in.TalosVersion)
-	if err == nil && in.Bundle != nil && in.Bundle.contract != "" {
-		c, err = contractOf("initial Talos version of the cluster", in.Bundle.contract)
+	if err == nil && in.Bundle != nil && in.Bundle.Contract() != "" {
+		c, err = contractOf("initial Talos version of the cluster", in.Bundle.Contract())
 	}
 	if err != nil {
 		return nil, err
@@ -24,7 +24,7 @@ func (in *Input) contract() (*config.VersionContract, error) {
 		}
 		c = olderContract(c, running)
 	}
-	if in.Bundle != nil && in.Bundle.secrets.Secrets.AESCBCEncryptionSecret != "" {
+	if in.Bundle != nil && in.Bundle.Secrets().Secrets.AESCBCEncryptionSecret != "" {
 		// This cluster has Secrets in etcd that are encrypted with AES-CBC, as Talos did before 1.3. From 1.14 on, the generator
 		// renders that key for a different cipher, so the API servers could no longer read the Secrets.
 		c = olderContract(c, config.TalosVersion1_13)
@@ -70,7 +70,7 @@ func FindContract(in Input) (string, error) {
 	var failed error
 	for minor := newest.Minor; minor >= 0; minor-- {
 		version := fmt.Sprintf("v%d.%d", newest.Major, minor)
-		in.Bundle = secrets.WithHistory(version, secrets.endpoints...)
+		in.Bundle = secrets.WithHistory(version, secrets.Endpoints()...)
 		rendered, err := Render(in)
 		if err != nil {
 			failed = err // The cluster cannot have been created with a version that does not support its spec.

@@ -10,6 +10,7 @@ import (
 	"k8s.io/utils/lru"
 
 	"github.com/maesh/provider-ichor/internal/quota"
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
 
 // A Cost is an estimate of the memory that rendering and comparing a configuration needs, in bytes.
@@ -112,7 +113,7 @@ func measureUncached(data []byte) meter {
 	l, _ := loadPatch(Patch{Data: data}) // An invalid patch is not applied.
 	m = cmp.Or(l.size, m)
 	for _, o := range l.operations {
-		if !slices.Contains([]string{"add", "remove", "replace", "test", "move"}, stringAt(o, "op")) { // The name may be a variable.
+		if !slices.Contains([]string{"add", "remove", "replace", "test", "move"}, doctree.StringAt(o, "op")) { // The name may be a variable.
 			m.copies++
 		}
 	}

@@ -1,3 +1,3 @@
-// Package machineconfig generates the secrets of a Talos cluster, renders machine configurations, and compares them with running
-// configurations. It must never contact a machine, and must never include a secret in text that is shown to users.
+// Package machineconfig renders machine configurations, and compares them with running configurations. It must never contact a machine,
+// and must never include a secret in text that is shown to users.
 package machineconfig

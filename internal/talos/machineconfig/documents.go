@@ -77,15 +77,15 @@ func (in *Input) installDisk() (*cel.Expression, error) {
 
 // firstEndpoint returns the endpoint that the cluster was created with, or the current endpoint if that is unknown.
 func (in *Input) firstEndpoint() string {
-	if len(in.Bundle.endpoints) > 0 {
-		return in.Bundle.endpoints[0]
+	if len(in.Bundle.Endpoints()) > 0 {
+		return in.Bundle.Endpoints()[0]
 	}
 	return in.Endpoint
 }
 
 // withEarlierHosts adds the hosts of previous endpoints to the SANs of the API server certificate.
 func (in *Input) withEarlierHosts(names []string) []string {
-	for _, endpoint := range in.Bundle.endpoints {
+	for _, endpoint := range in.Bundle.Endpoints() {
 		if u, err := url.Parse(endpoint); err == nil && endpoint != in.Endpoint && !slices.Contains(names, u.Hostname()) {
 			names = append(names, u.Hostname())
 		}

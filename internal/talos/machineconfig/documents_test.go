@@ -123,8 +123,8 @@ func TestDocumentsKeepProtectedFields(t *testing.T) {
 // TestOldSecretsStayReadable: the API servers of a cluster from before Talos 1.3 could read none of its Secrets with the documents that the
 // machinery makes of its key.
 func TestOldSecretsStayReadable(t *testing.T) {
-	b := &Bundle{secrets: cloneSecrets(t, testBundle(t))}
-	b.secrets.Secrets.AESCBCEncryptionSecret, b.secrets.Secrets.SecretboxEncryptionSecret = "b2xkZXI=", ""
+	b := cloneBundle(t)
+	b.Secrets().Secrets.AESCBCEncryptionSecret, b.Secrets().Secrets.SecretboxEncryptionSecret = "b2xkZXI=", ""
 	got := values(t, render(t, inDocuments(func(in *Input) { in.Bundle = b.WithHistory("v1.14.1") })))
 	if got["cluster.aescbcEncryptionSecret"] != "b2xkZXI=" {
 		t.Errorf("aescbc %v", got["cluster.aescbcEncryptionSecret"])

@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
 
 // A Tristate is a boolean that can be unknown. The zero value is neither Yes nor No, and is printed as unknown.
@@ -112,7 +114,7 @@ var effectRules = []struct {
 }
 
 // effectOf returns the effect of changing the value at a path, and the part of the path that determines it.
-func effectOf(at path) (found effect, matched path) {
+func effectOf(at doctree.Path) (found effect, matched doctree.Path) {
 	at = fieldName(at)
 	kind, _, _ := strings.Cut(at[0], "/")
 	for _, rule := range effectRules {
@@ -133,7 +135,7 @@ func effectOf(at path) (found effect, matched path) {
 // effects accumulates the effects of the differences between two configurations.
 type effects struct {
 	// have is the running configuration.
-	have     []document
+	have     []doctree.Document
 	reboot   Tristate
 	restarts map[string]bool
 	deferred map[string]bool
@@ -141,10 +143,10 @@ type effects struct {
 	actsNow bool
 }
 
-func newEffects(have, want []document) *effects {
+func newEffects(have, want []doctree.Document) *effects {
 	e := &effects{have: have, reboot: No, restarts: map[string]bool{}, deferred: map[string]bool{}}
 	switch {
-	case findDocument(have, mainDocument) == nil || findDocument(want, mainDocument) == nil:
+	case doctree.Find(have, doctree.Main) == nil || doctree.Find(want, doctree.Main) == nil:
 		e.reboot = Unknown
 	case changesVolumeKeys(have, want), !maps.Equal(moduleParameters(have), moduleParameters(want)):
 		e.reboot = Yes
@@ -152,7 +154,7 @@ func newEffects(have, want []document) *effects {
 	return e
 }
 
-func (e *effects) add(at path) {
+func (e *effects) add(at doctree.Path) {
 	found, matched := effectOf(at)
 	switch {
 	case found.reboot == Yes:
@@ -164,7 +166,7 @@ func (e *effects) add(at path) {
 		e.restarts[found.restarts] = true
 	}
 	provisions := found == atCreation || found == atNextBoot
-	isNewVolume := provisions && !strings.HasPrefix(at[0], "VolumeConfig/") && findDocument(e.have, at[0]) == nil
+	isNewVolume := provisions && !strings.HasPrefix(at[0], "VolumeConfig/") && doctree.Find(e.have, at[0]) == nil
 	if found.deferred == "" || isNewVolume {
 		e.actsNow = true
 		return
@@ -174,18 +176,18 @@ func (e *effects) add(at path) {
 
 // moduleParameters returns the parameters of each kernel module that has any. The kernel reads them only when it loads the module, and a
 // module can be loaded before it appears in the configuration.
-func moduleParameters(all []document) map[string]string {
-	kernel, _ := mapAt(findDocument(all, mainDocument), "machine", "kernel")
+func moduleParameters(all []doctree.Document) map[string]string {
+	kernel, _ := doctree.MapAt(doctree.Find(all, doctree.Main), "machine", "kernel")
 	modules, _ := kernel["modules"].([]any)
 	for _, d := range all {
-		if strings.HasPrefix(d.id, "KernelModuleConfig/") {
-			modules = append(slices.Clip(modules), d.body)
+		if strings.HasPrefix(d.ID, "KernelModuleConfig/") {
+			modules = append(slices.Clip(modules), d.Body)
 		}
 	}
 	byName := map[string]string{}
 	for _, item := range modules {
 		if m, _ := item.(map[string]any); m["parameters"] != nil {
-			byName[stringAt(m, "name")] += fmt.Sprint(m["parameters"])
+			byName[doctree.StringAt(m, "name")] += fmt.Sprint(m["parameters"])
 		}
 	}
 	return byName

@@ -11,6 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
+
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
 
 // TestEveryDocumentHasAnEffect fails when a newer Talos library adds a document kind. Read what the kind does on a running machine, and
@@ -45,26 +47,26 @@ func TestEveryDocumentHasAnEffect(t *testing.T) {
 		kinds = append(kinds, added...)
 	}
 	for _, kind := range kinds {
-		if e, _ := effectOf(path{kind + "/name", "field"}); e == (effect{}) {
+		if e, _ := effectOf(doctree.Path{kind + "/name", "field"}); e == (effect{}) {
 			t.Errorf("%s has no effect", kind)
 		}
 	}
 }
 
 func TestEveryMainFieldHasAnEffect(t *testing.T) {
-	var check func(of reflect.Type, at path)
-	check = func(of reflect.Type, at path) {
+	var check func(of reflect.Type, at doctree.Path)
+	check = func(of reflect.Type, at doctree.Path) {
 		for f := range of.Fields() {
 			name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
-			switch e, _ := effectOf(at.child(name)); {
+			switch e, _ := effectOf(at.Child(name)); {
 			case name == "machine", name == "cluster", name == "features":
-				check(f.Type.Elem(), at.child(name))
+				check(f.Type.Elem(), at.Child(name))
 			case e == effect{}:
-				t.Errorf("%s has no effect", fieldName(at.child(name)))
+				t.Errorf("%s has no effect", fieldName(at.Child(name)))
 			}
 		}
 	}
-	check(reflect.TypeFor[v1alpha1.Config](), path{mainDocument})
+	check(reflect.TypeFor[v1alpha1.Config](), doctree.Path{doctree.Main})
 }
 
 func TestEffects(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 )
 
@@ -71,7 +72,7 @@ func TestChangedEndpointKeepsCredentialsValid(t *testing.T) {
 }
 
 // serve runs an API server as Talos does with the configuration of a control plane.
-func serve(t *testing.T, binary, etcd string, b *machineconfig.Bundle, endpoint string) *labkube.APIServer {
+func serve(t *testing.T, binary, etcd string, b *pki.Bundle, endpoint string) *labkube.APIServer {
 	t.Helper()
 	data, err := machineconfig.Render(machineconfig.Input{
 		Bundle: b, ClusterName: "one", Endpoint: endpoint, KubernetesVersion: "v1.35.4", TalosVersion: "v1.14.1", ContractVersion: "v1.14.1",
@@ -123,7 +124,7 @@ func stopAtEnd(t *testing.T, p *labkube.Process) {
 	})
 }
 
-func kubeconfig(t *testing.T, b *machineconfig.Bundle, endpoint string) *rest.Config {
+func kubeconfig(t *testing.T, b *pki.Bundle, endpoint string) *rest.Config {
 	t.Helper()
 	data, err := b.Kubeconfig("one", endpoint, time.Hour, time.Now())
 	if err != nil {

@@ -3,12 +3,14 @@ package machineconfig
 import (
 	"sync"
 	"testing"
+
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // testSecrets are made once: a service account key takes a second or more.
-var testSecrets = sync.OnceValues(func() (*Bundle, error) { return NewBundle("v1.13.9") })
+var testSecrets = sync.OnceValues(func() (*pki.Bundle, error) { return pki.NewBundle("v1.13.9") })
 
-func testBundle(t *testing.T) *Bundle {
+func testBundle(t *testing.T) *pki.Bundle {
 	t.Helper()
 	b, err := testSecrets()
 	if err != nil {
@@ -53,4 +55,15 @@ func patches(all ...string) []Patch {
 		ps = append(ps, Patch{Name: "configPatches[" + string(rune('0'+len(ps))) + "]", Data: []byte(p)})
 	}
 	return ps
+}
+
+// cloneBundle returns secrets that a test may modify.
+func cloneBundle(t *testing.T) *pki.Bundle {
+	t.Helper()
+	data, _ := testBundle(t).Marshal()
+	b, err := pki.ParseBundle(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b.WithHistory("")
 }

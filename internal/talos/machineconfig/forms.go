@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
+
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
 
 // A Form names the two places of a setting: a field in a cluster that was created before Talos 1.14, and a document in a newer cluster.
@@ -68,15 +70,15 @@ func olderFormHint(kind string) string {
 // formHint names the replacement for the first setting that the patches have added in the wrong form. It is empty if there is none.
 func formHint(generated, patched coreconfig.Provider) string {
 	before, after := untyped(generated), untyped(patched)
-	isNewer := findDocument(before, "KubeletConfig") != nil
+	isNewer := doctree.Find(before, "KubeletConfig") != nil
 	for _, f := range Forms {
 		steps := strings.Split(f.Field, ".")
-		parent, _ := mapAt(findDocument(after, mainDocument), steps[:len(steps)-1]...)
+		parent, _ := doctree.MapAt(doctree.Find(after, doctree.Main), steps[:len(steps)-1]...)
 		switch hasField := parent[steps[len(steps)-1]] != nil; {
 		case hasField && isNewer:
 			return strings.TrimSuffix(fmt.Sprintf("A cluster that was created with Talos 1.14 or later has separate documents. Replace %s "+
 				"with a %s document with %s", f.Field, f.Document, f.Key), " with ")
-		case hasField && slices.ContainsFunc(after, func(d document) bool { return stringAt(d.body, "kind") == f.Document }):
+		case hasField && slices.ContainsFunc(after, func(d doctree.Document) bool { return doctree.StringAt(d.Body, "kind") == f.Document }):
 			if hint := olderFormHint(f.Document); hint != "" {
 				return hint
 			}
@@ -85,8 +87,8 @@ func formHint(generated, patched coreconfig.Provider) string {
 	return ""
 }
 
-func untyped(c coreconfig.Provider) []document {
+func untyped(c coreconfig.Provider) []doctree.Document {
 	data, _ := encode(c) // The configuration was encoded after each patch.
-	all, _ := parseDocuments(data)
+	all, _ := doctree.Parse(data)
 	return all
 }

@@ -7,10 +7,12 @@ import (
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // input of a control plane that runs Talos 1.14.
-func contractInput(t *testing.T, b *Bundle) Input {
+func contractInput(t *testing.T, b *pki.Bundle) Input {
 	t.Helper()
 	return Input{
 		Bundle: b, ClusterName: "prod", Endpoint: "https://192.0.2.10:6443", KubernetesVersion: "v1.35.4", TalosVersion: "v1.14.1",
@@ -21,7 +23,7 @@ func contractInput(t *testing.T, b *Bundle) Input {
 
 // TestFindContract adopts clusters that began with older versions and run the newest one today: nothing of them may change.
 func TestFindContract(t *testing.T) {
-	secrets, err := Sample()
+	secrets, err := pki.Sample()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +55,7 @@ func TestFindContract(t *testing.T) {
 
 // TestChangedEndpoint: pods have tokens of the first endpoint, and people kubeconfigs of each.
 func TestChangedEndpoint(t *testing.T) {
-	secrets, err := Sample()
+	secrets, err := pki.Sample()
 	if err != nil {
 		t.Fatal(err)
 	}

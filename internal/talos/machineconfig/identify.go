@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
 
 // Identity identifies the cluster and the machine that a configuration belongs to. Fields that the configuration does not set are empty.
@@ -18,11 +20,11 @@ type Identity struct {
 
 // Identify reads the identity from a machine configuration of any Talos version. Errors never include configuration contents.
 func Identify(data []byte) (Identity, error) {
-	all, err := parseDocuments(data)
+	all, err := doctree.Parse(data)
 	if err != nil {
 		return Identity{}, fmt.Errorf("cannot read the machine configuration: %w", err)
 	}
-	m := findDocument(all, mainDocument)
+	m := doctree.Find(all, doctree.Main)
 	if m == nil {
 		return Identity{}, errors.New("cannot read the machine configuration: the v1alpha1 document with the machine and cluster " +
 			"sections is missing")
@@ -30,13 +32,13 @@ func Identify(data []byte) (Identity, error) {
 	return identityOf(all, m), nil
 }
 
-func identityOf(all []document, main map[string]any) Identity {
+func identityOf(all []doctree.Document, main map[string]any) Identity {
 	is := Identity{
-		ClusterID: cmp.Or(stringAt(main, "cluster", "id"), stringAt(findDocument(all, "DiscoveryIdentityConfig"), "clusterID")),
-		Role:      stringAt(main, "machine", "type"),
-		Hostname:  stringAt(main, "machine", "network", "hostname"),
+		ClusterID: cmp.Or(doctree.StringAt(main, "cluster", "id"), doctree.StringAt(doctree.Find(all, "DiscoveryIdentityConfig"), "clusterID")),
+		Role:      doctree.StringAt(main, "machine", "type"),
+		Hostname:  doctree.StringAt(main, "machine", "network", "hostname"),
 	}
-	if h := stringAt(findDocument(all, "HostnameConfig"), "hostname"); h != "" {
+	if h := doctree.StringAt(doctree.Find(all, "HostnameConfig"), "hostname"); h != "" {
 		is.Hostname = h
 	}
 	return is

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"weak"
+
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // These are the machine roles.
@@ -16,7 +18,7 @@ const (
 // Input holds the values from which a machine configuration is rendered.
 type Input struct {
 	// Bundle holds the cluster secrets.
-	Bundle *Bundle
+	Bundle *pki.Bundle
 	// ClusterName is the human-readable name of the cluster.
 	ClusterName string
 	// Endpoint is the https URL of the Kubernetes API.
@@ -66,7 +68,7 @@ type Input struct {
 
 // A Digest identifies an Input without revealing its contents. Inputs with equal digests render the same configuration.
 type Digest struct {
-	bundle weak.Pointer[Bundle]
+	bundle weak.Pointer[pki.Bundle]
 	rest   [sha256.Size]byte
 }
 

@@ -3,11 +3,13 @@ package machineconfig
 import (
 	"reflect"
 	"testing"
+
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // TestDigest: a field that is not part of it could change and no machine would hear of it.
 func TestDigest(t *testing.T) {
-	bundle := &Bundle{}
+	bundle := &pki.Bundle{}
 	digest := func(in Input) Digest {
 		t.Helper()
 		d, err := in.Digest()
@@ -20,7 +22,7 @@ func TestDigest(t *testing.T) {
 	if digest(Input{Bundle: bundle}) != none {
 		t.Error("the same input has two digests")
 	}
-	if digest(Input{Bundle: &Bundle{contract: "v1.13.9"}}) == none {
+	if digest(Input{Bundle: pki.Of(nil).WithHistory("v1.13.9")}) == none {
 		t.Error("another bundle has the same digest")
 	}
 	for field := range reflect.TypeFor[Input]().Fields() {

@@ -16,20 +16,21 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
 
 // components lists where a configuration specifies the image of each Kubernetes component: in the main document or in a separate
 // document. repository is the default.
 var components = []struct {
-	main       path
+	main       doctree.Path
 	document   string
 	repository string
 }{
-	{path{"machine", "kubelet", "image"}, k8s.KubeletConfig, constants.KubeletImage},
-	{path{"cluster", "apiServer", "image"}, k8s.KubeAPIServerConfig, constants.KubernetesAPIServerImage},
-	{path{"cluster", "controllerManager", "image"}, k8s.KubeControllerManagerConfig, constants.KubernetesControllerManagerImage},
-	{path{"cluster", "scheduler", "image"}, k8s.KubeSchedulerConfig, constants.KubernetesSchedulerImage},
-	{path{"cluster", "proxy", "image"}, k8s.KubeProxyConfig, constants.KubeProxyImage},
+	{doctree.Path{"machine", "kubelet", "image"}, k8s.KubeletConfig, constants.KubeletImage},
+	{doctree.Path{"cluster", "apiServer", "image"}, k8s.KubeAPIServerConfig, constants.KubernetesAPIServerImage},
+	{doctree.Path{"cluster", "controllerManager", "image"}, k8s.KubeControllerManagerConfig, constants.KubernetesControllerManagerImage},
+	{doctree.Path{"cluster", "scheduler", "image"}, k8s.KubeSchedulerConfig, constants.KubernetesSchedulerImage},
+	{doctree.Path{"cluster", "proxy", "image"}, k8s.KubeProxyConfig, constants.KubeProxyImage},
 }
 
 // KubernetesVersions returns the distinct Kubernetes versions in a configuration. There is more than one during an upgrade. Errors never
@@ -180,14 +181,14 @@ func imagesOf(data []byte) ([]string, error) {
 }
 
 func readImages(data []byte) ([]string, error) {
-	all, err := parseDocuments(data)
+	all, err := doctree.Parse(data)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the machine configuration: %w", err)
 	}
-	main := findDocument(all, mainDocument)
+	main := doctree.Find(all, doctree.Main)
 	images := make([]string, len(components))
 	for i, c := range components {
-		images[i] = cmp.Or(stringAt(main, c.main...), stringAt(findDocument(all, c.document), "image"))
+		images[i] = cmp.Or(doctree.StringAt(main, c.main...), doctree.StringAt(doctree.Find(all, c.document), "image"))
 	}
 	return images, nil
 }

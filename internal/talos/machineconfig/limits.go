@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
 
 // Patches are tenant input, and all tenants share the process that parses them. docs/reference/limits.md lists the limits.
@@ -186,8 +188,8 @@ func (m *meter) measureOperations(all []operation) error {
 	}
 	kinds := map[string]int{}
 	for _, o := range all {
-		kinds[stringAt(o, "op")]++
-		if err := m.measureValue(o["value"], strings.Count(stringAt(o, "path"), "/")); err != nil {
+		kinds[doctree.StringAt(o, "op")]++
+		if err := m.measureValue(o["value"], strings.Count(doctree.StringAt(o, "path"), "/")); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
 	"github.com/maesh/provider-ichor/internal/test/fuzz"
 )
 
@@ -152,7 +153,7 @@ func FuzzPatch(f *testing.F) {
 		RedactPatch(data)
 		rendered, err := Render(testInput(t, func(in *Input) { in.Patches = patches(string(data)) }))
 		if err == nil {
-			_, err = parseDocuments(rendered)
+			_, err = doctree.Parse(rendered)
 		}
 		if pe := (*PatchError)(nil); err != nil && !errors.As(err, &pe) {
 			t.Errorf("patch %q: %v", data, err)

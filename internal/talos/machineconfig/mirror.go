@@ -9,6 +9,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/container"
 
 	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
 
 // releaseImage matches the repository, the Kubernetes release and the kubelet flavor of an image without a digest.
@@ -46,4 +47,16 @@ func (in *Input) retagPatchedImages(generated, patched coreconfig.Provider) (cor
 		return nil, fmt.Errorf("cannot render the configuration of %q: %w", in.Hostname, err)
 	}
 	return retagged, nil
+}
+
+// UnpinnedImages returns the paths of the Kubernetes images that are official or not set in a configuration.
+func UnpinnedImages(config []byte) []doctree.Path {
+	var all []doctree.Path
+	images, _ := imagesOf(config) // The caller has already parsed this configuration.
+	for i, image := range images {
+		if image == "" || isOfficialImage(i, image) {
+			all = append(all, append(doctree.Path{doctree.Main}, components[i].main...), doctree.Path{components[i].document, "image"})
+		}
+	}
+	return all
 }

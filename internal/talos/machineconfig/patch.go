@@ -16,6 +16,9 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/container"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"go.yaml.in/yaml/v4"
+
+	"github.com/maesh/provider-ichor/internal/redact"
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
 
 // applyPatches applies the patches in order. Only the final configuration must be valid; intermediate results are not validated.
@@ -162,7 +165,7 @@ const operationsHint = ". A JSON 6902 patch can only change the v1alpha1 documen
 func (l loadedPatch) applyOperations(c coreconfig.Provider) (coreconfig.Provider, error) {
 	out, from := configpatcher.WithConfig(container.NewV1Alpha1(c.RawV1Alpha1())), 0
 	for i, o := range l.operations {
-		kind := stringAt(o, "op")
+		kind := doctree.StringAt(o, "op")
 		relocates := kind == "copy" || kind == "move"
 		if !relocates && i < len(l.operations)-1 {
 			continue
@@ -199,17 +202,17 @@ func (l loadedPatch) applyOperations(c coreconfig.Provider) (coreconfig.Provider
 }
 
 // checkWorkerSecrets returns an error if a worker's configuration contains a secret that only control plane nodes may have.
-func (in *Input) checkWorkerSecrets(all []document) error {
+func (in *Input) checkWorkerSecrets(all []doctree.Document) error {
 	if in.Role != RoleWorker {
 		return nil
 	}
-	secrets, _ := in.Bundle.secretValues()
+	secrets, _ := in.Bundle.SecretValues()
 	forms := make([]string, 0, 2*len(secrets)) // Each secret is matched as plain text and as base64.
 	for _, secret := range secrets {
 		forms = append(forms, strings.TrimSpace(secret), base64.StdEncoding.EncodeToString([]byte(secret)))
 	}
 	var found error
-	walkLeaves(documentTree(all), nil, func(at path, v any) {
+	doctree.WalkLeaves(doctree.Merge(all), nil, func(at doctree.Path, v any) {
 		s, _ := v.(string)
 		for _, form := range forms {
 			if strings.Contains(s, form) {
@@ -242,7 +245,7 @@ func describePatchError(err error, data []byte) string {
 		return "Talos does not recognize " + keyNames(keys)
 	}
 	if !isYAML(data) {
-		return withHint("it is not valid YAML or JSON"+lineSuffix(err), yamlHint(data))
+		return withHint("it is not valid YAML or JSON"+redact.LineSuffix(err), yamlHint(data))
 	}
 	if len(err.Error()) > maxProblem {
 		return fmt.Sprintf("the error is longer than %d KiB and is not shown", maxProblem>>10)
@@ -265,13 +268,13 @@ func keyNames(s string) string {
 	return strings.Join(names, ", ")
 }
 
-func appendKeys(names []string, v any, at path) []string {
+func appendKeys(names []string, v any, at doctree.Path) []string {
 	m, ok := v.(map[string]any)
 	if !ok || len(m) == 0 {
 		return append(names, at.String())
 	}
 	for _, k := range slices.Sorted(maps.Keys(m)) {
-		names = appendKeys(names, m[k], at.child(k))
+		names = appendKeys(names, m[k], at.Child(k))
 	}
 	return names
 }

@@ -99,7 +99,7 @@ func TestInvalidPatches(t *testing.T) {
 		t.Run(tc.reason, func(t *testing.T) {
 			bad := tc.bad
 			if tc.worker {
-				key := strings.TrimSpace(string(testBundle(t).secrets.Certs.Etcd.Key))
+				key := strings.TrimSpace(string(testBundle(t).Secrets().Certs.Etcd.Key))
 				bad = strings.ReplaceAll(bad, "KEY", strings.ReplaceAll(key, "\n", "\n      "))
 			}
 			_, err := Render(testInput(t, func(in *Input) {

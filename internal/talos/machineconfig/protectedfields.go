@@ -11,6 +11,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/cluster"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
+
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
 
 // A protectedField is a field that a patch must not change.
@@ -37,11 +39,11 @@ func (in *Input) checkProtectedFields(c coreconfig.Provider) error {
 	if err != nil {
 		return err
 	}
-	all, err := parseDocuments(data)
+	all, err := doctree.Parse(data)
 	if err != nil {
 		return err
 	}
-	s, is := in.Bundle.currentSecrets(), identityOf(all, findDocument(all, mainDocument))
+	s, is := in.Bundle.Secrets(), identityOf(all, doctree.Find(all, doctree.Main))
 	fixed := []protectedField{
 		{name: "machine.type", instead: "role", changed: is.Role != in.Role},
 		{name: "the hostname", instead: "hostname", changed: is.Hostname != in.staticHostname()},
@@ -72,9 +74,9 @@ func (in *Input) staticHostname() string {
 }
 
 // error returns an error that names the field according to the layout of the configuration.
-func (f protectedField) error(all []document) error {
+func (f protectedField) error(all []doctree.Document) error {
 	name := f.name
-	if f.document != "" && findDocument(all, f.document) != nil {
+	if f.document != "" && doctree.Find(all, f.document) != nil {
 		name = f.document
 	}
 	if f.instead != "" {
@@ -85,12 +87,12 @@ func (f protectedField) error(all []document) error {
 
 // controlPlaneProtectedFields returns the fields that are protected only on control plane nodes.
 func (in *Input) controlPlaneProtectedFields(c coreconfig.Provider) []protectedField {
-	s, main := in.Bundle.secrets, c.RawV1Alpha1().ClusterConfig
+	s, main := in.Bundle.Secrets(), c.RawV1Alpha1().ClusterConfig
 	aggregator, account := c.K8sAggregatorCAConfig(), c.K8sServiceAccountConfig()
 	return []protectedField{
 		{ // A worker may use another endpoint, for example at another site.
 			name: "cluster.controlPlane.endpoint", document: k8s.KubeClusterConfig, instead: "endpoint",
-			changed: endpointOf(c) != normalizeEndpoint(in.Endpoint),
+			changed: EndpointOf(c) != normalizeEndpoint(in.Endpoint),
 		},
 		{name: "cluster.etcd.ca", changed: main.EtcdConfig == nil || !isSameKeyPair(main.EtcdConfig.RootCA, s.Certs.Etcd)},
 		{
@@ -122,8 +124,8 @@ func hasKubernetesCA(c config.Config, ca []byte) bool {
 	return roots != nil && len(roots.AcceptedCAs()) > 0 && bytes.Equal(roots.AcceptedCAs()[0].Crt, ca)
 }
 
-// endpointOf returns the Kubernetes API endpoint, or an empty string if there is none.
-func endpointOf(c config.Config) string {
+// EndpointOf returns the Kubernetes API endpoint, or an empty string if there is none.
+func EndpointOf(c config.Config) string {
 	if k := c.K8sClusterConfig(); k != nil && k.ClusterEndpoint() != nil {
 		return k.ClusterEndpoint().String()
 	}
@@ -145,7 +147,7 @@ func hasEncryptionSecret(c config.Config, secret string) bool {
 		return c.Cluster().SecretboxEncryptionSecret() == secret
 	}
 	found := false
-	walkLeaves(normalizeTree(own.EtcdEncryptionConfig()), nil, func(_ path, v any) { found = found || v == secret })
+	doctree.WalkLeaves(doctree.Normalize(own.EtcdEncryptionConfig()), nil, func(_ doctree.Path, v any) { found = found || v == secret })
 	return found
 }
 

@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/maesh/provider-ichor/internal/redact"
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
 
 const (
@@ -31,8 +32,8 @@ var opaque = []string{
 // registries is the parent field under which a field named config is not opaque.
 const registries = "registries"
 
-// isSecret reports whether a value may be secret, based on its path and its content. If in doubt, it returns true.
-func isSecret(at path, v any) bool {
+// IsSecret reports whether a value may be secret, based on its path and its content. If in doubt, it returns true.
+func IsSecret(at doctree.Path, v any) bool {
 	for i, step := range at {
 		step = strings.ToLower(step)
 		if step == "key" || redact.IsSecretField(step) {
@@ -62,8 +63,8 @@ func hasSecretContent(s string) bool {
 func secretsIn(trees ...any) []string {
 	var all []string
 	for _, tree := range trees {
-		walkLeaves(tree, nil, func(at path, v any) {
-			if s, ok := v.(string); ok && isSecret(at, v) && len(s) >= minSecret {
+		doctree.WalkLeaves(tree, nil, func(at doctree.Path, v any) {
+			if s, ok := v.(string); ok && IsSecret(at, v) && len(s) >= minSecret {
 				all = append(all, s)
 			}
 		})
@@ -95,9 +96,9 @@ func redactStrings(s string, texts []string) string {
 }
 
 // formatValue formats a value for display, and hides it if it may be secret.
-func formatValue(at path, v any) string {
+func formatValue(at doctree.Path, v any) string {
 	switch s, isText := v.(string); {
-	case isSecret(at, v):
+	case IsSecret(at, v):
 		return hidden
 	case !isText:
 		return fmt.Sprint(v)
@@ -114,13 +115,13 @@ var identifierFields = []string{"apiVersion", "kind", "name", "op", "path", "fro
 // contentsOf returns every string value that a patch sets, longest first.
 func contentsOf(data []byte) []string {
 	var all []string
-	visit := func(at path, v any) {
+	visit := func(at doctree.Path, v any) {
 		if s, ok := v.(string); ok && len(s) > 3 && !slices.Contains(identifierFields, at[len(at)-1]) {
 			all = append(all, s, strings.TrimSpace(s))
 		}
 	}
 	for _, tree := range decodeValidDocuments(data) {
-		walkLeaves(normalizeTree(tree), path{"patch"}, visit)
+		doctree.WalkLeaves(doctree.Normalize(tree), doctree.Path{"patch"}, visit)
 	}
 	return longestFirst(all)
 }
@@ -140,11 +141,11 @@ func RedactPatch(data []byte) (shown string, secrets []string) {
 	}
 	var trees []any
 	for _, tree := range decodeValidDocuments(data) {
-		tree = normalizeTree(tree)
+		tree = doctree.Normalize(tree)
 		trees = append(trees, withoutValues(tree, ""))
-		walkLeaves(tree, path{"patch"}, func(at path, v any) {
+		doctree.WalkLeaves(tree, doctree.Path{"patch"}, func(at doctree.Path, v any) {
 			s, ok := v.(string)
-			if ok && len(s) >= minSecret && !slices.Contains(identifierFields, at[len(at)-1]) && isSecret(append(targetOf(tree, at), at...), v) {
+			if ok && len(s) >= minSecret && !slices.Contains(identifierFields, at[len(at)-1]) && IsSecret(append(targetOf(tree, at), at...), v) {
 				secrets = append(secrets, s)
 			}
 		})
@@ -164,11 +165,11 @@ func RedactPatch(data []byte) (shown string, secrets []string) {
 }
 
 // targetOf returns the configuration path at which a JSON 6902 operation sets its value. It returns nil for other patches.
-func targetOf(tree any, at path) path {
+func targetOf(tree any, at doctree.Path) doctree.Path {
 	operations, _ := tree.([]any)
 	for i, o := range operations {
-		if operation, ok := o.(map[string]any); ok && len(at) > 1 && at[1] == indexStep(i) {
-			return strings.Split(stringAt(operation, "path"), "/")
+		if operation, ok := o.(map[string]any); ok && len(at) > 1 && at[1] == doctree.IndexStep(i) {
+			return strings.Split(doctree.StringAt(operation, "path"), "/")
 		}
 	}
 	return nil

@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // secretPlaces puts the text SESAME wherever the machinery knows of a secret, and wherever users are known to put some.
@@ -199,7 +202,7 @@ func fill(places, secret string) []byte {
 // exposed returns which of the secrets, or their encodings, are in a text.
 func exposed(s string, secrets ...string) (found []string) {
 	for _, secret := range secrets {
-		for _, form := range []string{secret, encodeBase64([]byte(secret)), strings.TrimSpace(secret)} {
+		for _, form := range []string{secret, base64.StdEncoding.EncodeToString([]byte(secret)), strings.TrimSpace(secret)} {
 			if strings.Contains(s, form) {
 				found = append(found, form)
 			}
@@ -216,29 +219,29 @@ func exposed(s string, secrets ...string) (found []string) {
 // wholeDiff is Compare's diff without its bounds.
 func wholeDiff(t *testing.T, desired, actual []byte) string {
 	t.Helper()
-	known := normalize(&desired, &actual)
-	want, err := parseDocuments(desired)
+	known := Normalize(&desired, &actual)
+	want, err := doctree.Parse(desired)
 	if err != nil {
 		t.Fatal(err)
 	}
-	have, err := parseDocuments(actual)
+	have, err := doctree.Parse(actual)
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := diff{known: known, secrets: secretsIn(documentTree(want), documentTree(have))}
+	d := diff{known: known, secrets: secretsIn(doctree.Merge(want), doctree.Merge(have))}
 	var lines []string
-	walkDifferences(documentTree(have), documentTree(want), nil, func(at path, a, b any) { lines = append(lines, d.line(at, a, b)) })
+	doctree.WalkDifferences(doctree.Merge(have), doctree.Merge(want), nil, func(at doctree.Path, a, b any) { lines = append(lines, d.line(at, a, b)) })
 	return strings.Join(lines, "\n")
 }
 
 func TestDiffShowsNoSecretOfTheBundle(t *testing.T) {
-	other, err := NewBundle("v1.13.9")
+	other, err := pki.NewBundle("v1.13.9")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var all []string
-	for _, b := range []*Bundle{testBundle(t), other} {
-		controlPlane, everywhere := b.secretValues()
+	for _, b := range []*pki.Bundle{testBundle(t), other} {
+		controlPlane, everywhere := b.SecretValues()
 		all = append(append(all, controlPlane...), everywhere...)
 	}
 	mine, theirs, empty := render(t, nil), render(t, func(in *Input) { in.Bundle = other }), []byte("version: v1alpha1\nmachine: {type: "+
@@ -271,8 +274,8 @@ func TestDiffShowsNoSecretOfPatches(t *testing.T) {
 	for reason, pair := range map[string][2][]byte{"changed": {now, old}, "added": {now, []byte("machine: {type: worker}\n")}, "removed": {[]byte("machine: {type: worker}\n"), old}} {
 		s := wholeDiff(t, pair[0], pair[1])
 		for line := range strings.Lines(s) {
-			if strings.Contains(line, "sesame") || strings.Contains(line, encodeBase64([]byte("new-sesame"))[:8]) ||
-				strings.Contains(line, encodeBase64([]byte("old-sesame"))[:8]) {
+			if strings.Contains(line, "sesame") || strings.Contains(line, base64.StdEncoding.EncodeToString([]byte("new-sesame"))[:8]) ||
+				strings.Contains(line, base64.StdEncoding.EncodeToString([]byte("old-sesame"))[:8]) {
 				t.Errorf("%s: %s", reason, line)
 			}
 		}
@@ -297,18 +300,18 @@ func TestAllMachinerySecretsAreRedacted(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		a, err := parseDocuments(whole)
+		a, err := doctree.Parse(whole)
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := parseDocuments(redacted)
+		b, err := doctree.Parse(redacted)
 		if err != nil {
 			t.Fatal(err)
 		}
 		count := 0
-		walkDifferences(documentTree(a), documentTree(b), nil, func(at path, v, _ any) {
+		doctree.WalkDifferences(doctree.Merge(a), doctree.Merge(b), nil, func(at doctree.Path, v, _ any) {
 			count++
-			if !isSecret(at, v) {
+			if !IsSecret(at, v) {
 				t.Errorf("%s is a secret to Talos and not here", at)
 			}
 		})

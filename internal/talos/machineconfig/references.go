@@ -9,6 +9,7 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/redact"
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
 
 // anyReference matches ${name}, $name and {{ .name }}, which may select fields.
@@ -61,8 +62,8 @@ func ownValues(data []byte) []string {
 	var all []string
 	isForeign := func(step string) bool { return slices.Contains(embedded, step) || redact.IsSecretField(step) }
 	for _, tree := range decodeValidDocuments(data) {
-		tree = normalizeTree(tree)
-		walkLeaves(tree, path{"patch"}, func(at path, v any) {
+		tree = doctree.Normalize(tree)
+		doctree.WalkLeaves(tree, doctree.Path{"patch"}, func(at doctree.Path, v any) {
 			value, _ := v.(string)
 			if s := at[len(at)-1] + " " + value; strings.ContainsAny(s, "${") && !slices.ContainsFunc(append(targetOf(tree, at), at...), isForeign) {
 				all = append(all, s)

@@ -18,6 +18,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 	"go.yaml.in/yaml/v4"
+
+	"github.com/maesh/provider-ichor/internal/redact"
 )
 
 // Render returns the configuration of a machine. The same input always produces the same bytes. Errors that a user can fix have the type
@@ -52,7 +54,7 @@ func Render(in Input) ([]byte, error) {
 func encode(c coreconfig.Encoder) ([]byte, error) {
 	data, err := c.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
 	if err != nil {
-		return nil, fmt.Errorf("cannot encode a machine configuration%s", lineSuffix(err))
+		return nil, fmt.Errorf("cannot encode a machine configuration%s", redact.LineSuffix(err))
 	}
 	return data, nil
 }
@@ -64,7 +66,7 @@ func (in *Input) generate() (coreconfig.Provider, error) {
 		return nil, err
 	}
 	options := []generate.Option{
-		generate.WithSecretsBundle(in.Bundle.currentSecrets()),
+		generate.WithSecretsBundle(in.Bundle.Secrets()),
 		generate.WithVersionContract(contract),
 		generate.WithInstallDisk(in.InstallDisk),
 		generate.WithInstallImage(in.InstallImage),
@@ -88,7 +90,7 @@ func (in *Input) generate() (coreconfig.Provider, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot render the configuration of %q: %w", in.Hostname, err)
 	}
-	if made, err = in.Bundle.addAcceptedCA(made); err != nil {
+	if made, err = in.Bundle.AddAcceptedCA(made); err != nil {
 		return nil, fmt.Errorf("cannot render the configuration of %q: %w", in.Hostname, err)
 	}
 	return in.complete(made)
@@ -173,7 +175,7 @@ func (in *Input) completeMain(c *v1alpha1.Config) ([]config.Document, error) {
 	m.MachineNodeTaints = in.ownTaints()
 	in.keepEndpoints(c.ClusterConfig.APIServerConfig)
 	// The generator sets only one kind of encryption secret, but an older cluster can have the other kind or both.
-	s := in.Bundle.secrets.Secrets
+	s := in.Bundle.Secrets().Secrets
 	c.ClusterConfig.ClusterAESCBCEncryptionSecret = s.AESCBCEncryptionSecret
 	c.ClusterConfig.ClusterSecretboxEncryptionSecret = s.SecretboxEncryptionSecret
 	return nil, nil
@@ -233,7 +235,7 @@ func (metal) InContainer() bool     { return false }
 // Talos version; package compat checks it.
 func validate(c coreconfig.Provider) error {
 	if _, err := c.ValidateAsClient(metal{}, validation.WithLocal()); err != nil {
-		return errors.New(oneLine(err))
+		return errors.New(redact.OneLine(err))
 	}
 	return nil
 }

@@ -2,23 +2,27 @@ package machineconfig
 
 import (
 	"bytes"
+	"encoding/base64"
 	"errors"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // values reads a rendered configuration by its paths.
 func values(t *testing.T, data []byte) map[string]any {
 	t.Helper()
-	all, err := parseDocuments(data)
+	all, err := doctree.Parse(data)
 	if err != nil {
 		t.Fatal(err)
 	}
 	got := map[string]any{}
-	walkLeaves(documentTree(all), nil, func(at path, v any) { got[strings.TrimPrefix(at.String(), mainDocument+".")] = v })
+	doctree.WalkLeaves(doctree.Merge(all), nil, func(at doctree.Path, v any) { got[strings.TrimPrefix(at.String(), doctree.Main+".")] = v })
 	return got
 }
 
@@ -123,7 +127,7 @@ func TestRenderIsDeterministicAndLoads(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := ParseBundle(data)
+	again, err := pki.ParseBundle(data)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,12 +143,12 @@ func TestRenderIsDeterministicAndLoads(t *testing.T) {
 }
 
 func TestWorkerHasNoSecretOfControlPlanes(t *testing.T) {
-	controlPlane, everywhere := testBundle(t).secretValues()
+	controlPlane, everywhere := testBundle(t).SecretValues()
 	if len(controlPlane) != 6 || len(everywhere) != 3 {
 		t.Fatalf("secrets: %d of control planes, %d of all", len(controlPlane), len(everywhere))
 	}
 	has := func(data []byte, secret string) bool {
-		return bytes.Contains(data, []byte(encodeBase64([]byte(secret)))) || bytes.Contains(data, []byte(secret))
+		return bytes.Contains(data, []byte(base64.StdEncoding.EncodeToString([]byte(secret)))) || bytes.Contains(data, []byte(secret))
 	}
 	cp, w := render(t, nil), render(t, func(in *Input) { in.Role = RoleWorker })
 	for i, s := range controlPlane {
@@ -158,8 +162,8 @@ func TestWorkerHasNoSecretOfControlPlanes(t *testing.T) {
 }
 
 func TestOlderEncryptionSecretIsKept(t *testing.T) {
-	b := &Bundle{secrets: cloneSecrets(t, testBundle(t))}
-	b.secrets.Secrets.AESCBCEncryptionSecret, b.secrets.Secrets.SecretboxEncryptionSecret = "b2xkZXI=", ""
+	b := cloneBundle(t)
+	b.Secrets().Secrets.AESCBCEncryptionSecret, b.Secrets().Secrets.SecretboxEncryptionSecret = "b2xkZXI=", ""
 	got := values(t, render(t, func(in *Input) { in.Bundle = b }))
 	if got["cluster.aescbcEncryptionSecret"] != "b2xkZXI=" || got["cluster.secretboxEncryptionSecret"] != nil {
 		t.Errorf("aescbc %v, secretbox %v", got["cluster.aescbcEncryptionSecret"], got["cluster.secretboxEncryptionSecret"])

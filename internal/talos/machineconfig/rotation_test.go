@@ -12,10 +12,12 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // rotating are the secrets of the tests in a phase of a rotation.
-func rotating(t *testing.T, of CAKind, phase RotationPhase) *Bundle {
+func rotating(t *testing.T, of pki.CAKind, phase pki.RotationPhase) *pki.Bundle {
 	t.Helper()
 	r, err := testBundle(t).NewRotation(of)
 	if err != nil {
@@ -35,7 +37,7 @@ func rotating(t *testing.T, of CAKind, phase RotationPhase) *Bundle {
 
 // authorities of an API in the configuration of a machine: the one by which it issues, whether it has the key of that, and whatever others
 // it accepts.
-func authorities(t *testing.T, b *Bundle, role, contract string) (issues []byte, hasKey bool, accepts [][]byte) {
+func authorities(t *testing.T, b *pki.Bundle, role, contract string) (issues []byte, hasKey bool, accepts [][]byte) {
 	t.Helper()
 	c, err := configloader.NewFromBytes(render(t, func(in *Input) {
 		in.Bundle, in.Role, in.TalosVersion, in.ContractVersion = b.WithHistory(contract), role, contract, contract
@@ -43,7 +45,7 @@ func authorities(t *testing.T, b *Bundle, role, contract string) (issues []byte,
 	if err != nil {
 		t.Fatal(err)
 	}
-	if b.Rotation().Of == TalosCA {
+	if b.Rotation().Of == pki.TalosCA {
 		m := c.RawV1Alpha1().MachineConfig
 		for _, ca := range m.MachineAcceptedCAs {
 			accepts = append(accepts, ca.Crt)
@@ -59,13 +61,13 @@ func authorities(t *testing.T, b *Bundle, role, contract string) (issues []byte,
 
 // TestRotation: in no phase are there machines and clients that cannot reach those of the phase before it.
 func TestRotation(t *testing.T) {
-	for phase, want := range map[RotationPhase]string{
-		RotationAccept: "old, accepts new", RotationSwap: "new, accepts old", RotationDrop: "new, accepts ",
+	for phase, want := range map[pki.RotationPhase]string{
+		pki.RotationAccept: "old, accepts new", pki.RotationSwap: "new, accepts old", pki.RotationDrop: "new, accepts ",
 	} {
-		for _, of := range []CAKind{TalosCA, KubernetesCA} {
+		for _, of := range []pki.CAKind{pki.TalosCA, pki.KubernetesCA} {
 			b := rotating(t, of, phase)
 			name := func(crt []byte) string {
-				if bytes.Equal(crt, b.oldCA(of).Crt) {
+				if bytes.Equal(crt, issuer(testBundle(t), of)) {
 					return "old"
 				}
 				if bytes.Equal(crt, b.Rotation().CA.Crt) {
@@ -92,7 +94,7 @@ func TestRotation(t *testing.T) {
 				t.Fatal(err)
 			}
 			pool := x509.NewCertPool()
-			pool.AppendCertsFromPEM(b.issuingCA(of).Crt)
+			pool.AppendCertsFromPEM(issuer(b, of))
 			if _, err := client.Verify(x509.VerifyOptions{Roots: pool, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}); err != nil {
 				t.Errorf("%s of %s: the client is of another authority: %v", phase, of, err)
 			}
@@ -104,10 +106,10 @@ func TestRotation(t *testing.T) {
 }
 
 // clientOf an API: the authorities that it trusts, and its certificate.
-func clientOf(t *testing.T, b *Bundle, of CAKind) (trusts, crt []byte) {
+func clientOf(t *testing.T, b *pki.Bundle, of pki.CAKind) (trusts, crt []byte) {
 	t.Helper()
-	if of == TalosCA {
-		trusts, crt, _, err := b.TalosClient(adminRoles, time.Hour, time.Now())
+	if of == pki.TalosCA {
+		trusts, crt, _, err := b.TalosClient([]string{"os:admin"}, time.Hour, time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -126,16 +128,16 @@ func clientOf(t *testing.T, b *Bundle, of CAKind) (trusts, crt []byte) {
 
 // TestProbeBundles: who asks a machine how far it is has the certificate that it accepts from then on, or not any more.
 func TestProbeBundles(t *testing.T) {
-	for phase, want := range map[RotationPhase]string{RotationAccept: "new of 2", RotationSwap: "new of 1", RotationDrop: "new of 1, old of 2"} {
-		b := rotating(t, TalosCA, phase)
+	for phase, want := range map[pki.RotationPhase]string{pki.RotationAccept: "new of 2", pki.RotationSwap: "new of 1", pki.RotationDrop: "new of 1, old of 2"} {
+		b := rotating(t, pki.TalosCA, phase)
 		answered, refused := b.ProbeBundles()
 		got := []string{}
-		for _, w := range []*Bundle{answered, refused} {
+		for _, w := range []*pki.Bundle{answered, refused} {
 			if w == nil {
 				continue
 			}
 			name := "old"
-			if bytes.Equal(w.issuingCA(TalosCA).Crt, b.Rotation().CA.Crt) {
+			if bytes.Equal(issuer(w, pki.TalosCA), b.Rotation().CA.Crt) {
 				name = "new"
 			}
 			got = append(got, fmt.Sprintf("%s of %d", name, bytes.Count(w.OSCA(), []byte("BEGIN CERTIFICATE"))))
@@ -147,12 +149,12 @@ func TestProbeBundles(t *testing.T) {
 }
 
 func TestRotated(t *testing.T) {
-	b := rotating(t, KubernetesCA, RotationDrop)
+	b := rotating(t, pki.KubernetesCA, pki.RotationDrop)
 	data, err := b.Rotated().Marshal()
 	if err != nil {
 		t.Fatal(err)
 	}
-	after, err := ParseBundle(data)
+	after, err := pki.ParseBundle(data)
 	if err != nil || !bytes.Equal(after.K8sCA(), b.Rotation().CA.Crt) || !bytes.Equal(after.OSCA(), b.OSCA()) ||
 		after.ClusterID() != b.ClusterID() {
 		t.Errorf("the secrets after it: %v, %v", after, err)
@@ -171,10 +173,10 @@ func TestRotated(t *testing.T) {
 
 // TestPhaseOf renders each phase for each role and configuration format, and reads the phase back.
 func TestPhaseOf(t *testing.T) {
-	for _, of := range []CAKind{TalosCA, KubernetesCA} {
-		b := rotating(t, of, RotationDrop)
-		for want, from := range map[RotationPhase]*Bundle{
-			"": testBundle(t), RotationAccept: b.withPhase(RotationAccept), RotationSwap: b.withPhase(RotationSwap), RotationDrop: b,
+	for _, of := range []pki.CAKind{pki.TalosCA, pki.KubernetesCA} {
+		b := rotating(t, of, pki.RotationDrop)
+		for want, from := range map[pki.RotationPhase]*pki.Bundle{
+			"": testBundle(t), pki.RotationAccept: inPhase(t, b, pki.RotationAccept), pki.RotationSwap: inPhase(t, b, pki.RotationSwap), pki.RotationDrop: b,
 		} {
 			for _, role := range []string{RoleControlPlane, RoleWorker} {
 				for _, contract := range []string{"v1.13.9", "v1.14.1"} {
@@ -187,7 +189,7 @@ func TestPhaseOf(t *testing.T) {
 				}
 			}
 		}
-		foreign := render(t, func(in *Input) { in.Bundle = rotating(t, of, RotationDrop).WithHistory("v1.13.9") })
+		foreign := render(t, func(in *Input) { in.Bundle = rotating(t, of, pki.RotationDrop).WithHistory("v1.13.9") })
 		for name, data := range map[string][]byte{
 			"empty": nil, "invalid": []byte("["), "partial": []byte("version: v1alpha1"), "foreign": foreign,
 		} {
@@ -200,8 +202,8 @@ func TestPhaseOf(t *testing.T) {
 
 // TestCrossCertificate verifies a client certificate of the new CA against each CA alone, as the Talos API and the API server do.
 func TestCrossCertificate(t *testing.T) {
-	for _, of := range []CAKind{TalosCA, KubernetesCA} {
-		b := rotating(t, of, RotationSwap)
+	for _, of := range []pki.CAKind{pki.TalosCA, pki.KubernetesCA} {
+		b := rotating(t, of, pki.RotationSwap)
 		cross, err := b.CrossCertificate(time.Hour, time.Now())
 		if err != nil {
 			t.Fatal(err)
@@ -216,9 +218,9 @@ func TestCrossCertificate(t *testing.T) {
 			root, intermediate []byte
 			want               bool
 		}{
-			"old CA":                           {root: b.oldCA(of).Crt, intermediate: cross, want: true},
+			"old CA":                           {root: issuer(testBundle(t), of), intermediate: cross, want: true},
 			"new CA":                           {root: b.Rotation().CA.Crt, intermediate: cross, want: true},
-			"old CA without cross certificate": {root: b.oldCA(of).Crt},
+			"old CA without cross certificate": {root: issuer(testBundle(t), of)},
 		} {
 			o := x509.VerifyOptions{Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), KeyUsages: client.ExtKeyUsage}
 			o.Roots.AppendCertsFromPEM(tc.root)
@@ -228,4 +230,50 @@ func TestCrossCertificate(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestBundleOf(t *testing.T) {
+	want, err := testBundle(t).Marshal()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, talos := range []string{"v1.13.9", "v1.14.1"} {
+		b, err := pki.BundleOf(render(t, func(in *Input) {
+			in.Bundle, in.TalosVersion, in.ContractVersion = in.Bundle.WithHistory(talos), talos, talos
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := b.Marshal(); err != nil || string(got) != string(want) {
+			t.Errorf("%s: the secrets are other ones; error %v", talos, err)
+		}
+	}
+	if _, err := pki.BundleOf(render(t, func(in *Input) { in.Role = RoleWorker })); err == nil {
+		t.Error("a worker has all secrets")
+	}
+	if _, err := pki.BundleOf([]byte("machine: {secret: hunter2")); err == nil || strings.Contains(err.Error(), "hunter2") {
+		t.Errorf("error %v", err)
+	}
+}
+
+// issuer returns the certificate of the CA that issues certificates for an API.
+func issuer(b *pki.Bundle, of pki.CAKind) []byte {
+	if of == pki.KubernetesCA {
+		return b.Secrets().Certs.K8s.Crt
+	}
+	return b.Secrets().Certs.OS.Crt
+}
+
+func inPhase(t *testing.T, b *pki.Bundle, phase pki.RotationPhase) *pki.Bundle {
+	t.Helper()
+	r := *b.Rotation()
+	r.Phase = phase
+	data, err := r.Marshal()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if b, err = testBundle(t).WithRotation(data); err != nil {
+		t.Fatal(err)
+	}
+	return b
 }

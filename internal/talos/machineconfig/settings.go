@@ -1,6 +1,7 @@
 package machineconfig
 
 import (
+	"errors"
 	"maps"
 	"slices"
 
@@ -16,7 +17,7 @@ import (
 func SettingsOf(data []byte) (facts.Settings, error) {
 	c, err := configloader.NewFromBytes(data)
 	if err != nil {
-		return facts.Settings{}, errUnreadable
+		return facts.Settings{}, ErrUnreadable
 	}
 	s := facts.Settings{Network: networkOf(c), Unusable: append(componentconfig.Unusable(c), newlyReservedEtcdArgs(c)...)}
 	if n := c.K8sNetworkConfig(); n != nil {
@@ -42,3 +43,6 @@ func SettingsOf(data []byte) (facts.Settings, error) {
 	}
 	return s, nil
 }
+
+// ErrUnreadable replaces errors from the configuration loader, which may quote the configuration.
+var ErrUnreadable = errors.New("cannot read the machine configuration: it contains settings that this provider version does not support")

@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/maesh/provider-ichor/internal/redact"
 )
 
 const (
@@ -72,7 +74,7 @@ func substitute(p Patch) ([]byte, error) {
 			return bytes.Join(documents, []byte("---\n")), nil
 		}
 		if err != nil {
-			return nil, s.fail(withHint("it is not valid YAML or JSON"+lineSuffix(err), yamlHint(p.Data)))
+			return nil, s.fail(withHint("it is not valid YAML or JSON"+redact.LineSuffix(err), yamlHint(p.Data)))
 		}
 		if err := s.replaceIn(&document); err != nil {
 			return nil, err

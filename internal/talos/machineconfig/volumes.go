@@ -2,7 +2,6 @@ package machineconfig
 
 import (
 	"cmp"
-	"crypto/hmac"
 	"crypto/sha256"
 	"fmt"
 	"slices"
@@ -12,6 +11,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // systemVolumes are the volumes that a VolumeConfig can encrypt.
@@ -28,9 +29,9 @@ var volumePrefixes = map[string]string{
 
 // Volumes returns the format that a configuration specifies for each system volume, and for its user, raw and swap volumes.
 func Volumes(config []byte) (map[string]facts.VolumeSpec, error) {
-	all, err := parseDocuments(config)
-	if (err != nil || MayHaveVolumes(config)) && normalize(&config) { // Normalizing takes three times as long as parsing.
-		all, err = parseDocuments(config)
+	all, err := doctree.Parse(config)
+	if (err != nil || MayHaveVolumes(config)) && Normalize(&config) { // Normalizing takes three times as long as parsing.
+		all, err = doctree.Parse(config)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the volumes of the machine configuration: %w", err)
@@ -44,25 +45,25 @@ func MayHaveVolumes(config []byte) bool {
 	return strings.Contains(text, "VolumeConfig") || strings.Contains(text, "systemDiskEncryption")
 }
 
-func volumesOf(all []document) map[string]facts.VolumeSpec {
+func volumesOf(all []doctree.Document) map[string]facts.VolumeSpec {
 	volumes := map[string]facts.VolumeSpec{}
 	for _, name := range systemVolumes { // As in Talos, a VolumeConfig takes precedence over systemDiskEncryption.
-		encryption, _ := mapAt(findDocument(all, "VolumeConfig/"+name), "encryption")
-		if provider := stringAt(encryption, "provider"); provider == "" || provider == "none" {
-			encryption, _ = mapAt(findDocument(all, mainDocument), "machine", "systemDiskEncryption", strings.ToLower(name))
+		encryption, _ := doctree.MapAt(doctree.Find(all, "VolumeConfig/"+name), "encryption")
+		if provider := doctree.StringAt(encryption, "provider"); provider == "" || provider == "none" {
+			encryption, _ = doctree.MapAt(doctree.Find(all, doctree.Main), "machine", "systemDiskEncryption", strings.ToLower(name))
 		}
 		volumes[name] = facts.VolumeSpec{Keys: keysOf(encryption)}
 	}
 	for _, d := range all {
-		kind, name, _ := strings.Cut(d.id, "/")
+		kind, name, _ := strings.Cut(d.ID, "/")
 		prefix, createsVolume := volumePrefixes[kind]
-		if !createsVolume || stringAt(d.body, "volumeType") == "directory" {
+		if !createsVolume || doctree.StringAt(d.Body, "volumeType") == "directory" {
 			continue
 		}
-		encryption, _ := mapAt(d.body, "encryption")
+		encryption, _ := doctree.MapAt(d.Body, "encryption")
 		v := facts.VolumeSpec{Keys: keysOf(encryption)}
 		if prefix == constants.UserVolumePrefix {
-			v.Filesystem = cmp.Or(strings.TrimPrefix(stringAt(d.body, "filesystem", "type"), "none"), "xfs")
+			v.Filesystem = cmp.Or(strings.TrimPrefix(doctree.StringAt(d.Body, "filesystem", "type"), "none"), "xfs")
 		}
 		volumes[prefix+name] = v
 	}
@@ -77,7 +78,7 @@ func keysOf(encryption map[string]any) []facts.VolumeKey {
 		key, _ := item.(map[string]any)
 		k := facts.VolumeKey{
 			LockedToState: key["lockToState"] == true,
-			Digest:        fmt.Sprintf("%x", sha256.Sum256([]byte(stringAt(key, "static", "passphrase")+stringAt(key, "kms", "endpoint")))),
+			Digest:        fmt.Sprintf("%x", sha256.Sum256([]byte(doctree.StringAt(key, "static", "passphrase")+doctree.StringAt(key, "kms", "endpoint")))),
 		}
 		k.Slot, _ = strconv.Atoi(fmt.Sprint(key["slot"])) // The default is slot 0.
 		for _, name := range []string{"static", "nodeID", "kms", "tpm"} {
@@ -93,7 +94,7 @@ func keysOf(encryption map[string]any) []facts.VolumeKey {
 
 // changesVolumeKeys reports whether an encrypted volume gets different keys. Talos enrolls keys only when it opens the volume. Without a
 // reboot after each key change, a later change could remove the only key that is enrolled.
-func changesVolumeKeys(have, want []document) bool {
+func changesVolumeKeys(have, want []doctree.Document) bool {
 	desired := volumesOf(want)
 	for name, v := range volumesOf(have) {
 		if after := desired[name].Keys; len(v.Keys) > 0 && len(after) > 0 && !slices.Equal(v.Keys, after) {
@@ -104,14 +105,12 @@ func changesVolumeKeys(have, want []document) bool {
 }
 
 // KeysName identifies the keys of all volumes. It depends on a cluster secret, so that it does not reveal a passphrase.
-func (b *Bundle) KeysName(volumes map[string]facts.VolumeSpec) string {
+func KeysName(b *pki.Bundle, volumes map[string]facts.VolumeSpec) string {
 	keys := map[string][]facts.VolumeKey{}
 	for name, v := range volumes {
 		if len(v.Keys) > 0 {
 			keys[name] = v.Keys
 		}
 	}
-	h := hmac.New(sha256.New, []byte(b.secrets.Cluster.Secret))
-	h.Write(fmt.Append(nil, keys)) // Maps are printed in the order of their keys.
-	return fmt.Sprintf("%.8x", h.Sum(nil))
+	return b.Name(fmt.Append(nil, keys)) // Maps are printed in the order of their keys.
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // pki is the Secret of the cluster.
@@ -38,7 +38,7 @@ func damaged(harm func(w *world, s *corev1.Secret)) func(w *world) {
 }
 
 // newOther makes the PKI of a cluster elsewhere, once.
-var newOther = sync.OnceValues(func() (*machineconfig.Bundle, error) { return machineconfig.NewBundle(ecdsaVersion) })
+var newOther = sync.OnceValues(func() (*pki.Bundle, error) { return pki.NewBundle(ecdsaVersion) })
 
 func (w *world) otherPKI() []byte {
 	w.t.Helper()

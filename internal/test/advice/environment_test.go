@@ -53,7 +53,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/survey"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 	"github.com/maesh/provider-ichor/internal/test/imagefactory"
 	"github.com/maesh/provider-ichor/internal/test/kit"
@@ -91,7 +91,7 @@ var longAgo = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 const ecdsaVersion = "v1.6.0"
 
 // newBundle returns the PKI that all worlds share.
-var newBundle = sync.OnceValues(func() (*machineconfig.Bundle, error) { return machineconfig.NewBundle(ecdsaVersion) })
+var newBundle = sync.OnceValues(func() (*pki.Bundle, error) { return pki.NewBundle(ecdsaVersion) })
 
 // A world is a management cluster with the whole provider on it, and the machines that it looks after. Nothing of it takes
 // real time: a turn is one pass over each object, and a quarter of a minute.
@@ -105,7 +105,7 @@ type world struct {
 	t     *testing.T
 	clock *testclock.FakeClock
 
-	bundle  *machineconfig.Bundle
+	bundle  *pki.Bundle
 	objects *dynamicfake.FakeDynamicClient // the other objects in the Kubernetes API of the cluster
 	factory *imagefactory.Server           // nil until allowFactory
 	budget  int                            // how many pods a PodDisruptionBudget protects

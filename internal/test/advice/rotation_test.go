@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // TakenOn is what a machine shows to clients of either authority of the Talos API, by the configuration that it runs.
@@ -27,7 +27,7 @@ func (a machineClients) TakenOn(_ context.Context, machine string) error {
 	if err != nil {
 		return err
 	}
-	if r := a.Bundle().Rotation(); r.Of == machineconfig.TalosCA && phase != r.Phase {
+	if r := a.Bundle().Rotation(); r.Of == pki.TalosCA && phase != r.Phase {
 		return errors.New("certificate signed by unknown authority")
 	}
 	return nil

@@ -68,10 +68,13 @@ var layout = map[string]layer{
 	"internal/decide/gate":      {imports: []string{"apis/reasons", "internal/decide/facts"}},
 	"internal/migrate": {imports: []string{
 		"apis/phase", "apis/reasons", "apis/v1alpha1", "internal/connect", "internal/decide/configure", "internal/kube/optimistic",
-		"internal/talos/machineconfig",
+		"internal/talos/pki",
 	}},
-	"apis/phase":                 {},
-	"internal/decide/checkpoint": {imports: []string{"internal/decide/etcd", "internal/decide/facts", "internal/decide/guard"}},
+	"apis/phase":                         {},
+	"internal/decide/checkpoint":         {imports: []string{"internal/decide/etcd", "internal/decide/facts", "internal/decide/guard"}},
+	"internal/talos/pki":                 {imports: []string{"internal/redact"}, never: both(noKubernetes, noGRPC)},
+	"internal/talos/doctree":             {imports: []string{"internal/redact"}, never: both(noKubernetes, noGRPC)},
+	"internal/talos/machineconfig/adapt": {imports: []string{"internal/talos/doctree", "internal/talos/machineconfig"}, never: noKubernetes},
 	"internal/decide/guard": {imports: []string{
 		"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/gate",
 	}},
@@ -133,7 +136,7 @@ var layout = map[string]layer{
 			"internal/decide/facts", "internal/decide/identity", "internal/decide/installer", "internal/decide/machinepolicy",
 			"internal/decide/rotation", "internal/decide/upgrade", "internal/decide/volume", "internal/eviction", "internal/identify",
 			"internal/imagefactory", "internal/kube/consistent", "internal/quota", "internal/spec", "internal/talos",
-			"internal/talos/address", "internal/talos/machineconfig",
+			"internal/talos/address", "internal/talos/machineconfig", "internal/talos/pki",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -163,7 +166,7 @@ var layout = map[string]layer{
 	"internal/talos/machineconfig": {
 		imports: []string{
 			"internal/compat", "internal/decide/facts", "internal/decide/installer", "internal/quota", "internal/redact",
-			"internal/talos/address", "internal/talos/componentconfig",
+			"internal/talos/address", "internal/talos/componentconfig", "internal/talos/doctree", "internal/talos/pki",
 		},
 		never: both(noKubernetes, noGRPC),
 	},
@@ -183,12 +186,8 @@ var layout = map[string]layer{
 	},
 	"internal/connect": {
 		imports: []string{
-			"apis/v1alpha1",
-			"internal/talos/address",
-			"internal/kube/consistent",
-			"internal/talos/machineconfig",
-			"internal/snapshotstore",
-			"internal/talos",
+			"apis/v1alpha1", "internal/kube/consistent", "internal/snapshotstore", "internal/talos", "internal/talos/address",
+			"internal/talos/pki",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -202,7 +201,7 @@ var layout = map[string]layer{
 		imports: []string{
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/crd", "internal/decide/installer",
 			"internal/decide/planner", "internal/decide/rules", "internal/machineclass", "internal/spec", "internal/talos/address",
-			"internal/talos/machineconfig", "internal/topology/roster",
+			"internal/talos/machineconfig", "internal/talos/pki", "internal/topology/roster",
 		},
 		never: both(noTalosAPI, noGRPC),
 	},
@@ -233,7 +232,7 @@ var layout = map[string]layer{
 			"internal/decide/restore", "internal/decide/rotation", "internal/decide/step", "internal/decide/volume", "internal/disruption",
 			"internal/eviction", "internal/kube/clusterlock", "internal/kube/conditions", "internal/kube/optimistic",
 			"internal/kube/ratelimit", "internal/kube/requeue", "internal/kube/shard", "internal/migrate", "internal/snapshotstore",
-			"internal/spec", "internal/survey", "internal/talos", "internal/talos/machineconfig",
+			"internal/spec", "internal/survey", "internal/talos", "internal/talos/pki",
 		},
 		never: noTalosAPI,
 	},
@@ -264,7 +263,7 @@ var layout = map[string]layer{
 			"internal/decide/restore", "internal/decide/rollout", "internal/decide/step", "internal/decide/upgrade", "internal/disruption",
 			"internal/kube/clusterlock", "internal/kube/conditions", "internal/kube/optimistic", "internal/kube/ratelimit",
 			"internal/kube/requeue", "internal/kube/shard", "internal/metrics", "internal/migrate", "internal/snapshotstore",
-			"internal/spec", "internal/survey", "internal/talos/machineconfig",
+			"internal/spec", "internal/survey", "internal/talos/machineconfig", "internal/talos/pki",
 		},
 		never: noTalosAPI,
 	},
@@ -300,7 +299,7 @@ var layout = map[string]layer{
 		imports: []string{
 			"apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/idle", "internal/disruption",
 			"internal/kube/ratelimit", "internal/kube/requeue", "internal/kube/shard", "internal/migrate", "internal/snapshotstore",
-			"internal/survey", "internal/talos", "internal/talos/machineconfig",
+			"internal/survey", "internal/talos", "internal/talos/pki",
 		},
 		never: noTalosAPI,
 	},
@@ -312,7 +311,7 @@ var layout = map[string]layer{
 			"apis/phase", "apis/v1alpha1", "internal/decide/configure", "internal/decide/facts", "internal/decide/installer",
 			"internal/decide/link", "internal/decide/rules", "internal/decide/step", "internal/decide/upgrade", "internal/decide/volume",
 			"internal/eviction", "internal/spec", "internal/survey", "internal/talos", "internal/talos/address",
-			"internal/talos/machineconfig",
+			"internal/talos/machineconfig", "internal/talos/pki",
 		},
 		never: noTalosAPI,
 	},
@@ -431,8 +430,8 @@ var layout = map[string]layer{
 	},
 	// Its yardstick is a provider of its own: what ours costs is compared to one that is as plain as can be.
 	"internal/test/bench": {imports: []string{
-		"apis/v1alpha1", "internal/spec", "internal/talos/machineconfig", "internal/test/lab", "internal/test/lab/kubernetes",
-		"internal/test/lab/probe", "internal/test/lab/s3",
+		"apis/v1alpha1", "internal/spec", "internal/talos/machineconfig", "internal/talos/pki", "internal/test/lab",
+		"internal/test/lab/kubernetes", "internal/test/lab/probe", "internal/test/lab/s3",
 	}},
 
 	// The composition function writes documents. What may go is decided by the provider that reads them.
@@ -480,7 +479,7 @@ var layout = map[string]layer{
 			"internal/decide/restore", "internal/decide/step", "internal/decide/volume", "internal/eviction", "internal/ichorctl/adopt",
 			"internal/ichorctl/preview", "internal/ichorctl/scaffold", "internal/ichorctl/support", "internal/ichorctl/ui",
 			"internal/ichorctl/view", "internal/kube/optimistic", "internal/snapshotstore", "internal/spec", "internal/survey",
-			"internal/talos", "internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster", "internal/version",
+			"internal/talos", "internal/talos/address", "internal/talos/pki", "internal/topology/roster", "internal/version",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -490,17 +489,17 @@ var layout = map[string]layer{
 	},
 	"internal/ichorctl/adopt": {
 		imports: []string{
-			"internal/decide/installer", "internal/survey",
-			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/ichorctl/pins", "internal/ichorctl/yamlfile",
-			"internal/spec", "internal/talos", "internal/talos/address", "internal/talos/machineconfig",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/decide/installer", "internal/ichorctl/pins",
+			"internal/ichorctl/yamlfile", "internal/spec", "internal/survey", "internal/talos", "internal/talos/address",
+			"internal/talos/machineconfig", "internal/talos/machineconfig/adapt", "internal/talos/pki",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
 	"internal/ichorctl/scaffold": {
 		imports: []string{
-			"internal/decide/installer", "internal/survey",
-			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/ichorctl/pins", "internal/ichorctl/yamlfile",
-			"internal/spec", "internal/talos", "internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster",
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/decide/installer", "internal/ichorctl/pins",
+			"internal/ichorctl/yamlfile", "internal/spec", "internal/survey", "internal/talos", "internal/talos/address",
+			"internal/talos/machineconfig", "internal/talos/pki", "internal/topology/roster",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -512,8 +511,8 @@ var layout = map[string]layer{
 		imports: []string{
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/crd", "internal/decide/identity",
 			"internal/decide/installer", "internal/decide/planner", "internal/decide/volume", "internal/imagefactory",
-			"internal/machineclass", "internal/spec", "internal/talos/address", "internal/talos/machineconfig", "internal/topology/roster",
-			"internal/validation",
+			"internal/machineclass", "internal/spec", "internal/talos/address", "internal/talos/machineconfig", "internal/talos/pki",
+			"internal/topology/roster", "internal/validation",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 )
@@ -19,7 +19,7 @@ type fleet struct {
 	// metricsURL is the metrics endpoint of the provider.
 	metricsURL string
 	// pki is shared by all clusters, except for the cluster ID. Generating 500 service account keys would take longer than the benchmark.
-	pki      *machineconfig.Bundle
+	pki      *pki.Bundle
 	clusters []*smallCluster
 	results  []fleetSample
 }
@@ -48,7 +48,7 @@ func runFleet(ctx context.Context, o Options) error {
 }
 
 func (f *fleet) run(ctx context.Context) (err error) {
-	if f.pki, err = machineconfig.NewBundle(talosVersion); err != nil {
+	if f.pki, err = pki.NewBundle(talosVersion); err != nil {
 		return err
 	}
 	for _, n := range slices.Compact(slices.Sorted(slices.Values(f.o.Clusters))) {

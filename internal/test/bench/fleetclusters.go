@@ -16,6 +16,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/lab"
 )
 
@@ -62,13 +63,13 @@ func (f *fleet) growTo(ctx context.Context, n int) error {
 
 // adoptCluster starts configured machines, and creates the objects that adopt them.
 func (f *fleet) adoptCluster(ctx context.Context, is *smallCluster) error {
-	pki, err := f.pki.Marshal()
+	stored, err := f.pki.Marshal()
 	if err != nil {
 		return err
 	}
 	id := sha256.Sum256([]byte(is.key.Name))
-	pki = bytes.Replace(pki, []byte(f.pki.ClusterID()), base64.URLEncoding.AppendEncode(nil, id[:]), 1)
-	bundle, err := machineconfig.ParseBundle(pki)
+	stored = bytes.Replace(stored, []byte(f.pki.ClusterID()), base64.URLEncoding.AppendEncode(nil, id[:]), 1)
+	bundle, err := pki.ParseBundle(stored)
 	if err != nil {
 		return err
 	}
@@ -81,7 +82,7 @@ func (f *fleet) adoptCluster(ctx context.Context, is *smallCluster) error {
 	c.Spec.WriteConnectionSecretToReference = &xpv2.LocalSecretReference{Name: meta.Name + "-connection"}
 	objects := []client.Object{
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: meta.Namespace}},
-		&corev1.Secret{ObjectMeta: meta, Data: map[string][]byte{"secrets.yaml": pki}}, c,
+		&corev1.Secret{ObjectMeta: meta, Data: map[string][]byte{"secrets.yaml": stored}}, c,
 	}
 	for i := range controlPlanes + workersPerCluster {
 		name, role := fmt.Sprintf("%s-cp-%d", meta.Name, i+1), v1alpha1.RoleControlPlane
@@ -103,7 +104,7 @@ func (f *fleet) adoptCluster(ctx context.Context, is *smallCluster) error {
 }
 
 // startConfigured adds a machine that has the configuration that the provider would render.
-func (f *fleet) startConfigured(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, pki *machineconfig.Bundle) error {
+func (f *fleet) startConfigured(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, pki *pki.Bundle) error {
 	in := spec.Input(c, m, "")
 	in.Bundle = pki.WithHistory(talosVersion)
 	config, err := machineconfig.Render(in)

@@ -27,7 +27,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/topology"
 )
 
@@ -169,13 +169,13 @@ var (
 	// yamlValue matches the values in a secrets bundle. The repository holds no keys, so the stored bundles have an x for each.
 	yamlValue = regexp.MustCompile(`: \S+`)
 	newPKI    = sync.OnceValues(func() (corev1.Secret, error) {
-		b, err := machineconfig.NewBundle("v1.13.9")
+		b, err := pki.NewBundle("v1.13.9")
 		if err != nil {
 			return corev1.Secret{}, err
 		}
 		data, err := b.Marshal()
 		if err == nil {
-			_, err = machineconfig.ParseBundle(data)
+			_, err = pki.ParseBundle(data)
 		}
 		return corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Name: connect.PKISecretName("prod")},

@@ -1,4 +1,4 @@
-package machineconfig
+package adapt
 
 import (
 	"bytes"
@@ -7,6 +7,9 @@ import (
 	"slices"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // An Adaptation holds the patch contents that preserve a machine's running configuration, as two stages of documents keyed by ID. A patch
@@ -27,11 +30,11 @@ func (a Adaptation) Patches() []WrittenPatch {
 	for _, documents := range a {
 		open, secret := map[string]any{}, map[string]any{}
 		for id, body := range documents {
-			public, hidden := splitSecrets(body, path{id})
+			public, hidden := splitSecrets(body, doctree.Path{id})
 			switch {
 			case hidden == nil:
 				open[id] = body
-			case id != mainDocument: // Talos cannot merge every field of two documents with the same ID.
+			case id != doctree.Main: // Talos cannot merge every field of two documents with the same ID.
 				secret[id] = body
 			case public == nil:
 				secret[id] = hidden
@@ -54,8 +57,8 @@ func encodeDocuments(documents map[string]any) []byte {
 	e := yaml.NewEncoder(&b)
 	e.SetIndent(2)
 	ids := slices.Sorted(maps.Keys(documents))
-	if i := slices.Index(ids, mainDocument); i > 0 {
-		ids = slices.Insert(slices.Delete(ids, i, i+1), 0, mainDocument)
+	if i := slices.Index(ids, doctree.Main); i > 0 {
+		ids = slices.Insert(slices.Delete(ids, i, i+1), 0, doctree.Main)
 	}
 	for _, id := range ids {
 		_ = e.Encode(documents[id]) // Encoding maps, lists and scalars to a buffer cannot fail.
@@ -65,11 +68,11 @@ func encodeDocuments(documents map[string]any) []byte {
 }
 
 // splitSecrets separates the sensitive values of a tree from the rest. It never splits a list.
-func splitSecrets(v any, at path) (open, secret any) {
+func splitSecrets(v any, at doctree.Path) (open, secret any) {
 	m, ok := v.(map[string]any)
 	if !ok {
 		found := false
-		walkLeaves(v, at, func(p path, leaf any) { found = found || isSecret(p, leaf) })
+		doctree.WalkLeaves(v, at, func(p doctree.Path, leaf any) { found = found || machineconfig.IsSecret(p, leaf) })
 		if found {
 			return nil, v
 		}
@@ -80,7 +83,7 @@ func splitSecrets(v any, at path) (open, secret any) {
 	}
 	opens, secrets := map[string]any{}, map[string]any{}
 	for key, below := range m {
-		o, s := splitSecrets(below, at.child(key))
+		o, s := splitSecrets(below, at.Child(key))
 		if o != nil {
 			opens[key] = o
 		}
@@ -102,7 +105,7 @@ func ExtractCommon(all []Adaptation) (common Adaptation, rest []Adaptation) {
 		common[stage] = map[string]any{}
 		for id, same := range all[0][stage] {
 			for _, a := range all[1:] {
-				if id == mainDocument {
+				if id == doctree.Main {
 					same = intersectTrees(same, a[stage][id])
 				} else if !reflect.DeepEqual(same, a[stage][id]) {
 					same = nil
@@ -184,22 +187,8 @@ func subtractTree(v, common any) any {
 	return nilIfEmpty(all)
 }
 
-// prune deletes the value at a path, and every parent map that becomes empty.
-func prune(tree map[string]any, at path) {
-	if len(at) > 1 {
-		below, ok := tree[at[0]].(map[string]any)
-		if !ok {
-			return
-		}
-		if prune(below, at[1:]); len(below) > 0 {
-			return
-		}
-	}
-	delete(tree, at[0])
-}
-
 // extractPath returns a tree that contains only the value at a path, or nil if the path does not exist.
-func extractPath(tree map[string]any, at path) map[string]any {
+func extractPath(tree map[string]any, at doctree.Path) map[string]any {
 	v, ok := tree[at[0]]
 	switch {
 	case !ok:

@@ -1,30 +1,30 @@
-package machineconfig
+package adapt
 
 import (
 	"slices"
 	"strings"
+
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // maxRepairs limits the number of differences that repair tries to remove, because each attempt renders the configuration.
 const maxRepairs = 64
 
-// A replacement is a map that must stay in one patch, because Talos replaces the value instead of merging it, as for an audit policy.
-type replacement map[string]any
-
 // repair removes differences that remain after an adaptation. The Talos diff assumes that every map is merged. For each remaining
 // difference, repair sets the smallest enclosing map that helps to its complete running value.
-func (in *Input) repair(a Adaptation, unpatched []byte) Adaptation {
+func repair(in *machineconfig.Input, a Adaptation, unpatched []byte) Adaptation {
 	running := in.Running
-	if !normalize(&running, &unpatched) {
+	if !machineconfig.Normalize(&running, &unpatched) {
 		return a
 	}
-	want, _ := parseDocuments(running) // Both were just encoded.
-	base, _ := parseDocuments(unpatched)
-	left, valid := in.differencesWith(a, want)
+	want, _ := doctree.Parse(running) // Both were just encoded.
+	base, _ := doctree.Parse(unpatched)
+	left, valid := differencesWith(in, a, want)
 	for skipped, tries := 0, 0; valid && skipped < len(left) && tries < maxRepairs; tries++ {
 		skipped++
-		for _, next := range in.replacements(a, left[skipped-1], base, want) {
-			if fewer, ok := in.differencesWith(next, want); ok && len(fewer) < len(left) {
+		for _, next := range replacements(in, a, left[skipped-1], base, want) {
+			if fewer, ok := differencesWith(in, next, want); ok && len(fewer) < len(left) {
 				a, left, skipped = next, fewer, 0
 				break
 			}
@@ -34,16 +34,16 @@ func (in *Input) repair(a Adaptation, unpatched []byte) Adaptation {
 }
 
 // differencesWith returns the patchable paths at which an adaptation does not produce the wanted documents, and whether it renders.
-func (in *Input) differencesWith(a Adaptation, want []document) ([]path, bool) {
-	rendered, err := in.renderWith(a)
-	if err != nil || !normalize(&rendered) {
+func differencesWith(in *machineconfig.Input, a Adaptation, want []doctree.Document) ([]doctree.Path, bool) {
+	rendered, err := renderWith(in, a)
+	if err != nil || !machineconfig.Normalize(&rendered) {
 		return nil, false
 	}
-	have, _ := parseDocuments(rendered) // It was just encoded.
-	var all []path
-	fixed := in.unpatchablePaths()
-	walkDifferences(documentTree(have), documentTree(want), nil, func(at path, _, _ any) {
-		if !slices.ContainsFunc(fixed, at.hasPrefix) {
+	have, _ := doctree.Parse(rendered) // It was just encoded.
+	var all []doctree.Path
+	fixed := unpatchablePaths(in)
+	doctree.WalkDifferences(doctree.Merge(have), doctree.Merge(want), nil, func(at doctree.Path, _, _ any) {
+		if !slices.ContainsFunc(fixed, at.HasPrefix) {
 			all = append(all, at)
 		}
 	})
@@ -52,21 +52,21 @@ func (in *Input) differencesWith(a Adaptation, want []document) ([]path, bool) {
 
 // replacements returns the adaptations that set a value around a path as a whole, from the innermost value outward. For each value, one
 // adaptation overwrites it, and another deletes it first.
-func (in *Input) replacements(a Adaptation, at path, base, want []document) []Adaptation {
+func replacements(in *machineconfig.Input, a Adaptation, at doctree.Path, base, want []doctree.Document) []Adaptation {
 	if i := slices.IndexFunc(at, func(step string) bool { return strings.HasPrefix(step, "[") }); i >= 0 {
 		at = at[:i] // A patch cannot address a list item.
 	}
 	var all []Adaptation
-	fixed := in.unpatchablePaths()
-	for ; len(at) > 1 && !slices.ContainsFunc(fixed, func(p path) bool { return p.hasPrefix(at) }); at = at[:len(at)-1] {
-		value := valueAt(findDocument(want, at[0]), at[1:])
+	fixed := unpatchablePaths(in)
+	for ; len(at) > 1 && !slices.ContainsFunc(fixed, func(p doctree.Path) bool { return p.HasPrefix(at) }); at = at[:len(at)-1] {
+		value := valueAt(doctree.Find(want, at[0]), at[1:])
 		if m, ok := value.(map[string]any); ok {
-			value = replacement(m)
+			value = doctree.Replacement(m)
 		}
-		identity := identityFields(findDocument(want, at[0]))
+		identity := identityFields(doctree.Find(want, at[0]))
 		set := withValue(a[1], at, value, identity)
 		all = append(all, Adaptation{withValue(a[0], at, nil, identity), set})
-		if valueAt(findDocument(base, at[0]), at[1:]) != nil {
+		if valueAt(doctree.Find(base, at[0]), at[1:]) != nil {
 			all = append(all, Adaptation{withValue(a[0], at, map[string]any{"$patch": "delete"}, identity), set})
 		}
 	}
@@ -74,9 +74,9 @@ func (in *Input) replacements(a Adaptation, at path, base, want []document) []Ad
 }
 
 // withValue returns a copy of documents with a value at a path. A nil value removes the path.
-func withValue(documents map[string]any, at path, value any, identity map[string]any) map[string]any {
+func withValue(documents map[string]any, at doctree.Path, value any, identity map[string]any) map[string]any {
 	out := cloneMaps(documents)
-	if prune(out, at); value == nil {
+	if doctree.Prune(out, at); value == nil {
 		if b, _ := out[at[0]].(map[string]any); len(b) == len(identity) {
 			delete(out, at[0])
 		}
@@ -101,7 +101,7 @@ func cloneMaps(tree map[string]any) map[string]any {
 }
 
 // valueAt returns the value at a path of keys, or nil.
-func valueAt(body map[string]any, at path) any {
-	parent, _ := mapAt(body, at[:len(at)-1]...)
+func valueAt(body map[string]any, at doctree.Path) any {
+	parent, _ := doctree.MapAt(body, at[:len(at)-1]...)
 	return parent[at[len(at)-1]]
 }

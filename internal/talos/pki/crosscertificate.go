@@ -1,4 +1,4 @@
-package machineconfig
+package pki
 
 import (
 	"crypto/rand"

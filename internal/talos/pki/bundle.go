@@ -1,20 +1,26 @@
-package machineconfig
+// Package pki holds the secrets of a Talos cluster, rotates its CAs, and issues credentials. It must never include a secret in text that
+// is shown to users.
+package pki
 
 import (
 	"cmp"
 	"crypto"
+	"crypto/hmac"
+	"crypto/sha256"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"sync"
 	"time"
 
 	cryptox509 "github.com/siderolabs/crypto/x509"
 	"github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"go.yaml.in/yaml/v4"
+
+	"github.com/maesh/provider-ichor/internal/redact"
 )
 
 // backdate is how far in the past the validity of a new certificate starts. Without it, machines whose clock is behind would reject the
@@ -31,6 +37,9 @@ type Bundle struct {
 	// rotation is the CA rotation in progress, or nil.
 	rotation *Rotation
 }
+
+// Of returns a bundle with the given secrets, which it does not validate.
+func Of(s *secrets.Bundle) *Bundle { return &Bundle{secrets: s} }
 
 // WithHistory returns a copy of the bundle for a cluster that was created with the given Talos version and the first of the given
 // endpoints. Empty values mean unknown.
@@ -76,10 +85,10 @@ func ParseBundle(data []byte) (*Bundle, error) {
 	file := exportFile{}
 	b := &file.Bundle
 	if err := yaml.Unmarshal(data, &file); err != nil {
-		return nil, fmt.Errorf("the secrets bundle is not valid YAML in the format of talosctl gen secrets%s", lineSuffix(err))
+		return nil, fmt.Errorf("the secrets bundle is not valid YAML in the format of talosctl gen secrets%s", redact.LineSuffix(err))
 	}
 	if err := withOneEncryptionSecret(b).Validate(config.TalosVersionCurrent); err != nil {
-		return nil, fmt.Errorf("cannot use the secrets bundle: %s", oneLine(err))
+		return nil, fmt.Errorf("cannot use the secrets bundle: %s", redact.OneLine(err))
 	}
 	for _, ca := range []struct {
 		name string
@@ -175,8 +184,8 @@ func (b *Bundle) String() string {
 // GoString returns the same redacted text as String.
 func (b *Bundle) GoString() string { return b.String() }
 
-// secretValues returns all secret values of the bundle, split into those for control plane nodes only and those for all machines.
-func (b *Bundle) secretValues() (controlPlane, everywhere []string) {
+// SecretValues returns all secret values of the bundle, split into those for control plane nodes only and those for all machines.
+func (b *Bundle) SecretValues() (controlPlane, everywhere []string) {
 	s := b.secrets
 	for _, key := range [][]byte{s.Certs.OS.Key, s.Certs.K8s.Key, s.Certs.Etcd.Key, s.Certs.K8sAggregator.Key, s.Certs.K8sServiceAccount.Key} {
 		controlPlane = append(controlPlane, string(key))
@@ -192,26 +201,34 @@ func (b *Bundle) secretValues() (controlPlane, everywhere []string) {
 	return controlPlane, []string{s.Cluster.Secret, s.Secrets.BootstrapToken, s.TrustdInfo.Token}
 }
 
-// yamlErrorLine matches the line number in a YAML error. Some errors use the form L2.C1 for line 2.
-var yamlErrorLine = regexp.MustCompile(`\b(?:line |L)(\d+)\b`)
-
-// lineSuffix returns only the line number of a YAML error, as a message suffix. The rest of the error may quote a secret from the input.
-func lineSuffix(err error) string {
-	if at := yamlErrorLine.FindStringSubmatch(err.Error()); at != nil {
-		return " (line " + at[1] + ")"
+// BundleOf extracts the cluster secrets from the configuration of a control plane node. A worker's configuration lacks most of them.
+func BundleOf(config []byte) (*Bundle, error) {
+	c, err := configloader.NewFromBytes(config)
+	if err != nil {
+		return nil, errors.New("cannot parse the machine configuration") // The parser's error can quote a secret.
 	}
-	return ""
+	found, err := secrets.NewBundleFromConfig(secrets.NewClock(), c)
+	if err != nil {
+		return nil, errors.New("cannot extract the cluster secrets from the machine configuration")
+	}
+	data, err := Of(found).Marshal()
+	if err != nil {
+		return nil, err
+	}
+	return ParseBundle(data)
 }
 
-// oneLine formats an error, including a multi-error, as a single line.
-func oneLine(err error) string {
-	var many interface{ WrappedErrors() []error }
-	if !errors.As(err, &many) {
-		return strings.Join(strings.Fields(err.Error()), " ")
+// Name returns a short identifier for data that may contain secrets. It reveals nothing without the secrets of the cluster.
+func (b *Bundle) Name(data []byte) string {
+	h := hmac.New(sha256.New, []byte(b.secrets.Cluster.Secret))
+	h.Write(data)
+	return fmt.Sprintf("%.8x", h.Sum(nil))
+}
+
+func contractOf(field, version string) (*config.VersionContract, error) {
+	c, err := config.ParseContractFromVersion(version)
+	if err != nil || c.Major != config.TalosVersion1_13.Major {
+		return nil, fmt.Errorf("cannot use %s %q: it must be a Talos version, such as v1.13.9", field, version)
 	}
-	var texts []string
-	for _, e := range many.WrappedErrors() {
-		texts = append(texts, oneLine(e))
-	}
-	return strings.Join(texts, "; ")
+	return c, nil
 }

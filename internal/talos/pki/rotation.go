@@ -1,4 +1,4 @@
-package machineconfig
+package pki
 
 import (
 	"errors"
@@ -11,6 +11,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"go.yaml.in/yaml/v4"
+
+	"github.com/maesh/provider-ichor/internal/redact"
 )
 
 // A CAKind identifies a CA by the API whose server and client certificates it signs.
@@ -97,7 +99,7 @@ func (b *Bundle) WithRotation(data []byte) (*Bundle, error) {
 	}
 	r := &Rotation{}
 	if err := yaml.Unmarshal(data, r); err != nil {
-		return nil, fmt.Errorf("cannot parse the stored CA rotation%s", lineSuffix(err))
+		return nil, fmt.Errorf("cannot parse the stored CA rotation%s", redact.LineSuffix(err))
 	}
 	if !slices.Contains([]RotationPhase{RotationAccept, RotationSwap, RotationDrop}, r.Phase) ||
 		!slices.Contains([]CAKind{TalosCA, KubernetesCA}, r.Of) || r.CA == nil {
@@ -160,16 +162,16 @@ func (b *Bundle) trustedCAs(of CAKind) []byte {
 	}
 }
 
-// currentSecrets returns the secrets that machines use in the current rotation phase.
-func (b *Bundle) currentSecrets() *secrets.Bundle {
+// Secrets returns the secrets that machines use in the current rotation phase.
+func (b *Bundle) Secrets() *secrets.Bundle {
 	if b.rotation == nil {
 		return b.secrets
 	}
 	return b.withCA(b.rotation.Of, b.issuingCA(b.rotation.Of))
 }
 
-// addAcceptedCA adds the non-issuing CA of a rotation to the accepted CAs of a configuration.
-func (b *Bundle) addAcceptedCA(c config.Provider) (config.Provider, error) {
+// AddAcceptedCA adds the non-issuing CA of a rotation to the accepted CAs of a configuration.
+func (b *Bundle) AddAcceptedCA(c config.Provider) (config.Provider, error) {
 	r := b.rotation
 	if r == nil || r.Phase == RotationDrop {
 		return c, nil

@@ -1,4 +1,4 @@
-package machineconfig
+package adapt
 
 import (
 	"fmt"
@@ -6,10 +6,13 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // adopted is what would be declared for a machine that runs this configuration, of which nothing else is known.
-func adopted(t *testing.T, running []byte, talos string) Input {
+func adopted(t *testing.T, running []byte, talos string) machineconfig.Input {
 	t.Helper()
 	in, err := ReadBack(running)
 	if err != nil {
@@ -51,27 +54,27 @@ taints: {$patch: delete}
 `, oldForm[1]}
 )
 
-// TestAdaptTo reads back what machines run that people have patched, and wants patches with which they would keep all of it.
-func TestAdaptTo(t *testing.T) {
+// TestTo reads back what machines run that people have patched, and wants patches with which they would keep all of it.
+func TestTo(t *testing.T) {
 	for _, tc := range []struct {
 		talos, role string
 		patches     []string
 	}{
-		{"v1.13.9", RoleControlPlane, nil},
-		{"v1.13.9", RoleControlPlane, oldForm},
-		{"v1.13.9", RoleWorker, oldForm},
-		{"v1.14.1", RoleControlPlane, nil},
-		{"v1.14.1", RoleControlPlane, newForm},
-		{"v1.14.1", RoleWorker, newForm[:1]},
+		{"v1.13.9", machineconfig.RoleControlPlane, nil},
+		{"v1.13.9", machineconfig.RoleControlPlane, oldForm},
+		{"v1.13.9", machineconfig.RoleWorker, oldForm},
+		{"v1.14.1", machineconfig.RoleControlPlane, nil},
+		{"v1.14.1", machineconfig.RoleControlPlane, newForm},
+		{"v1.14.1", machineconfig.RoleWorker, newForm[:1]},
 	} {
 		t.Run(fmt.Sprintf("%s %s with %d patches", tc.talos, tc.role, len(tc.patches)), func(t *testing.T) {
-			running := render(t, func(in *Input) {
+			running := render(t, func(in *machineconfig.Input) {
 				in.Bundle, in.TalosVersion, in.ContractVersion = testBundle(t).WithHistory(tc.talos), tc.talos, tc.talos
 				in.Role, in.Patches = tc.role, patches(tc.patches...)
 			})
 			in := adopted(t, running, tc.talos)
 			in.CertSANs = nil // They are declared for the cluster.
-			a, err := AdaptTo(in)
+			a, err := To(in)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -79,29 +82,31 @@ func TestAdaptTo(t *testing.T) {
 				t.Errorf("there are patches for what is declared: %s", a.Patches()[0].Data)
 			}
 			for _, p := range a.Patches() {
-				in.Patches = append(in.Patches, Patch{Name: "patch", Data: p.Data})
+				in.Patches = append(in.Patches, machineconfig.Patch{Name: "patch", Data: p.Data})
 				if !p.Secret && strings.Contains(string(p.Data), "hunter2") {
 					t.Errorf("a secret is in a patch for everybody:\n%s", p.Data)
 				}
 			}
-			declared, err := Render(in)
+			declared, err := machineconfig.Render(in)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if c, err := Compare(declared, running); err != nil || !c.Equal {
+			if c, err := machineconfig.Compare(declared, running); err != nil || !c.Equal {
 				t.Errorf("it would change, error %v:\n%s", err, c.Diff)
 			}
 		})
 	}
 }
 
-// TestAdaptToOmitsForbiddenFields leaves out what would be refused, and keeps the rest.
-func TestAdaptToOmitsForbiddenFields(t *testing.T) {
-	running := render(t, func(in *Input) { in.Patches = patches("machine: {sysctls: {vm.overcommit_memory: \"1\"}}") })
+// TestToOmitsForbiddenFields leaves out what would be refused, and keeps the rest.
+func TestToOmitsForbiddenFields(t *testing.T) {
+	running := render(t, func(in *machineconfig.Input) {
+		in.Patches = patches("machine: {sysctls: {vm.overcommit_memory: \"1\"}}")
+	})
 	running = []byte(strings.Replace(string(running), "hostname: cp-1", "hostname: other", 1))
 	in := adopted(t, running, "v1.13.9")
 	in.Hostname = "cp-1"
-	a, err := AdaptTo(in)
+	a, err := To(in)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -115,18 +120,18 @@ func TestAdaptToOmitsForbiddenFields(t *testing.T) {
 
 func TestDropRejected(t *testing.T) {
 	in := testInput(t, nil)
-	bad := Adaptation{{mainDocument: map[string]any{"machine": map[string]any{
+	bad := Adaptation{{doctree.Main: map[string]any{"machine": map[string]any{
 		"token": "another", "sysctls": map[string]any{"a.b": "1"},
 	}}, "Nonsense": map[string]any{"kind": "Nonsense", "apiVersion": "v1alpha1"}}}
-	want := map[string]any{mainDocument: map[string]any{"machine": map[string]any{"sysctls": map[string]any{"a.b": "1"}}}}
-	if diff := cmp.Diff(want, in.dropRejected(bad)[0]); diff != "" {
+	want := map[string]any{doctree.Main: map[string]any{"machine": map[string]any{"sysctls": map[string]any{"a.b": "1"}}}}
+	if diff := cmp.Diff(want, dropRejected(&in, bad)[0]); diff != "" {
 		t.Errorf("-want, +got:\n%s", diff)
 	}
 }
 
 func TestExtractCommon(t *testing.T) {
 	machine := func(of map[string]any) Adaptation {
-		return Adaptation{{mainDocument: map[string]any{"machine": of}}}
+		return Adaptation{{doctree.Main: map[string]any{"machine": of}}}
 	}
 	sysctls := map[string]any{"a": "1", "b": "2"}
 	common, rest := ExtractCommon([]Adaptation{
@@ -136,7 +141,7 @@ func TestExtractCommon(t *testing.T) {
 		machine(map[string]any{"sysctls": map[string]any{"a": "1"}, "certSANs": []any{"y"}}),
 	})
 	if diff := cmp.Diff(
-		map[string]any{mainDocument: map[string]any{"machine": map[string]any{"sysctls": map[string]any{"a": "1"}}}},
+		map[string]any{doctree.Main: map[string]any{"machine": map[string]any{"sysctls": map[string]any{"a": "1"}}}},
 		common[0],
 	); diff != "" {
 		t.Errorf("common: -want, +got:\n%s", diff)
@@ -147,29 +152,5 @@ func TestExtractCommon(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, rest); diff != "" {
 		t.Errorf("rest: -want, +got:\n%s", diff)
-	}
-}
-
-func TestBundleOf(t *testing.T) {
-	want, err := testBundle(t).Marshal()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, talos := range []string{"v1.13.9", "v1.14.1"} {
-		b, err := BundleOf(render(t, func(in *Input) {
-			in.Bundle, in.TalosVersion, in.ContractVersion = in.Bundle.WithHistory(talos), talos, talos
-		}))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if got, err := b.Marshal(); err != nil || string(got) != string(want) {
-			t.Errorf("%s: the secrets are other ones; error %v", talos, err)
-		}
-	}
-	if _, err := BundleOf(render(t, func(in *Input) { in.Role = RoleWorker })); err == nil {
-		t.Error("a worker has all secrets")
-	}
-	if _, err := BundleOf([]byte("machine: {secret: hunter2")); err == nil || strings.Contains(err.Error(), "hunter2") {
-		t.Errorf("error %v", err)
 	}
 }

@@ -1,4 +1,5 @@
-package machineconfig
+// Package adapt computes the input and the patches that reproduce a running machine configuration. It must never contact a machine.
+package adapt
 
 import (
 	"errors"
@@ -7,27 +8,30 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configdiff"
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
+
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // unpatchable lists the paths that a patch must not change, or at which a patch would later interfere with an upgrade or a CA rotation.
-var unpatchable = []path{
-	{mainDocument, "version"},
-	{mainDocument, "machine", "type"},
-	{mainDocument, "machine", "token"},
-	{mainDocument, "machine", "ca"},
-	{mainDocument, "machine", "acceptedCAs"},
-	{mainDocument, "machine", "network", "hostname"},
-	{mainDocument, "machine", "install", "image"},
-	{mainDocument, "cluster", "id"},
-	{mainDocument, "cluster", "secret"},
-	{mainDocument, "cluster", "token"},
-	{mainDocument, "cluster", "ca"},
-	{mainDocument, "cluster", "acceptedCAs"},
-	{mainDocument, "cluster", "aggregatorCA"},
-	{mainDocument, "cluster", "serviceAccount"},
-	{mainDocument, "cluster", "secretboxEncryptionSecret"},
-	{mainDocument, "cluster", "aescbcEncryptionSecret"},
-	{mainDocument, "cluster", "etcd", "ca"},
+var unpatchable = []doctree.Path{
+	{doctree.Main, "version"},
+	{doctree.Main, "machine", "type"},
+	{doctree.Main, "machine", "token"},
+	{doctree.Main, "machine", "ca"},
+	{doctree.Main, "machine", "acceptedCAs"},
+	{doctree.Main, "machine", "network", "hostname"},
+	{doctree.Main, "machine", "install", "image"},
+	{doctree.Main, "cluster", "id"},
+	{doctree.Main, "cluster", "secret"},
+	{doctree.Main, "cluster", "token"},
+	{doctree.Main, "cluster", "ca"},
+	{doctree.Main, "cluster", "acceptedCAs"},
+	{doctree.Main, "cluster", "aggregatorCA"},
+	{doctree.Main, "cluster", "serviceAccount"},
+	{doctree.Main, "cluster", "secretboxEncryptionSecret"},
+	{doctree.Main, "cluster", "aescbcEncryptionSecret"},
+	{doctree.Main, "cluster", "etcd", "ca"},
 	{"HostnameConfig", "hostname"},
 	{"DiscoveryIdentityConfig"},
 	{"KubeAPIServerCAConfig"},
@@ -37,21 +41,21 @@ var unpatchable = []path{
 	{"UnattendedInstallConfig", "installer", "image"},
 }
 
-// AdaptTo computes the patches that turn the rendered configuration into the running one. It omits differences that a patch cannot
+// To computes the patches that turn the rendered configuration into the running one. It omits differences that a patch cannot
 // express; Compare reports those differences.
-func AdaptTo(in Input) (Adaptation, error) {
+func To(in machineconfig.Input) (Adaptation, error) {
 	in.Patches = nil
-	rendered, err := Render(in)
+	rendered, err := machineconfig.Render(in)
 	if err != nil {
 		return Adaptation{}, err
 	}
 	from, err := configloader.NewFromBytes(rendered)
 	if err != nil {
-		return Adaptation{}, errUnreadable
+		return Adaptation{}, machineconfig.ErrUnreadable
 	}
 	to, err := configloader.NewFromBytes(in.Running)
 	if err != nil {
-		return Adaptation{}, errUnreadable
+		return Adaptation{}, machineconfig.ErrUnreadable
 	}
 	stages, err := configdiff.Patch(from, to)
 	if err != nil {
@@ -59,15 +63,15 @@ func AdaptTo(in Input) (Adaptation, error) {
 	}
 	var all Adaptation
 	for i, p := range stages {
-		if all[i], err = in.patchableDocuments(p); err != nil {
+		if all[i], err = patchableDocuments(&in, p); err != nil {
 			return Adaptation{}, err
 		}
 	}
-	return in.repair(in.dropRejected(all), rendered), nil
+	return repair(&in, dropRejected(&in, all), rendered), nil
 }
 
 // patchableDocuments returns the documents of a patch, without the paths that a patch must not change.
-func (in *Input) patchableDocuments(p configpatcher.Patch) (map[string]any, error) {
+func patchableDocuments(in *machineconfig.Input, p configpatcher.Patch) (map[string]any, error) {
 	merge, ok := p.(configpatcher.StrategicMergePatch)
 	if !ok {
 		return nil, errors.New("cannot express the running configuration as patches")
@@ -76,19 +80,19 @@ func (in *Input) patchableDocuments(p configpatcher.Patch) (map[string]any, erro
 	if err != nil {
 		return nil, errors.New("cannot encode the patches for the running configuration")
 	}
-	documents, err := parseDocuments(data)
+	documents, err := doctree.Parse(data)
 	if err != nil {
 		return nil, err
 	}
 	tree := map[string]any{}
 	for _, d := range documents {
-		if d.body != nil {
-			tree[d.id] = d.body
+		if d.Body != nil {
+			tree[d.ID] = d.Body
 		}
 	}
-	for _, at := range in.unpatchablePaths() {
-		prune(tree, at)
-		if b, _ := tree[at[0]].(map[string]any); at[0] != mainDocument && len(b) == len(identityFields(b)) {
+	for _, at := range unpatchablePaths(in) {
+		doctree.Prune(tree, at)
+		if b, _ := tree[at[0]].(map[string]any); at[0] != doctree.Main && len(b) == len(identityFields(b)) {
 			delete(tree, at[0]) // Only the identity of the document is left. Any other document may consist of its identity alone.
 		}
 	}
@@ -96,33 +100,27 @@ func (in *Input) patchableDocuments(p configpatcher.Patch) (map[string]any, erro
 }
 
 // unpatchablePaths returns the paths that no generated patch may have. An official Kubernetes image in a patch would pin its version.
-func (in *Input) unpatchablePaths() []path {
+func unpatchablePaths(in *machineconfig.Input) []doctree.Path {
 	all := slices.Clone(unpatchable)
-	if in.Role == RoleControlPlane {
-		all = append(all, path{mainDocument, "cluster", "controlPlane", "endpoint"}, path{"KubeClusterConfig", "endpoint"})
+	if in.Role == machineconfig.RoleControlPlane {
+		all = append(all, doctree.Path{doctree.Main, "cluster", "controlPlane", "endpoint"}, doctree.Path{"KubeClusterConfig", "endpoint"})
 	}
-	images, _ := imagesOf(in.Running) // AdaptTo has already parsed this configuration.
-	for i, image := range images {
-		if image == "" || isOfficialImage(i, image) {
-			all = append(all, append(path{mainDocument}, components[i].main...), path{components[i].document, "image"})
-		}
-	}
-	return all
+	return append(all, machineconfig.UnpinnedImages(in.Running)...)
 }
 
 // renderWith renders the configuration with the patches of an adaptation.
-func (in *Input) renderWith(a Adaptation) ([]byte, error) {
+func renderWith(in *machineconfig.Input, a Adaptation) ([]byte, error) {
 	try := *in
 	for _, p := range a.Patches() {
-		try.Patches = append(try.Patches, Patch{Name: "patch", Data: p.Data})
+		try.Patches = append(try.Patches, machineconfig.Patch{Name: "patch", Data: p.Data})
 	}
-	return Render(try)
+	return machineconfig.Render(try)
 }
 
 // dropRejected removes the sections of an adaptation that Talos or the provider would reject in a patch.
-func (in *Input) dropRejected(a Adaptation) Adaptation {
+func dropRejected(in *machineconfig.Input, a Adaptation) Adaptation {
 	fits := func(a Adaptation) bool {
-		_, err := in.renderWith(a)
+		_, err := renderWith(in, a)
 		return err == nil
 	}
 	if fits(a) {
@@ -142,27 +140,27 @@ func (in *Input) dropRejected(a Adaptation) Adaptation {
 }
 
 // sections returns the paths that are kept or dropped as a unit: the second-level fields of the main document, and each other document.
-func (a Adaptation) sections() []path {
-	var all []path
+func (a Adaptation) sections() []doctree.Path {
+	var all []doctree.Path
 	for _, documents := range a {
 		for id, body := range documents {
 			main, _ := body.(map[string]any)
-			if id != mainDocument {
-				all = append(all, path{id})
+			if id != doctree.Main {
+				all = append(all, doctree.Path{id})
 				continue
 			}
 			for top, below := range main {
 				inner, ok := below.(map[string]any)
 				if !ok || isDeletion(inner) {
-					all = append(all, path{id, top})
+					all = append(all, doctree.Path{id, top})
 					continue
 				}
 				for key := range inner {
-					all = append(all, path{id, top, key})
+					all = append(all, doctree.Path{id, top, key})
 				}
 			}
 		}
 	}
-	slices.SortFunc(all, slices.Compare[path])
-	return slices.CompactFunc(all, slices.Equal[path])
+	slices.SortFunc(all, slices.Compare[doctree.Path])
+	return slices.CompactFunc(all, slices.Equal[doctree.Path])
 }

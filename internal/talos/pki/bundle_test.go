@@ -1,4 +1,4 @@
-package machineconfig
+package pki
 
 import (
 	"crypto/x509"
@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -131,7 +132,7 @@ func TestNewBundleRejectsInvalidVersion(t *testing.T) {
 
 func TestBundleDoesNotPrint(t *testing.T) {
 	b := testBundle(t)
-	controlPlane, everywhere := b.secretValues()
+	controlPlane, everywhere := b.SecretValues()
 	for _, s := range []string{fmt.Sprint(b), fmt.Sprintf("%+v", b), fmt.Sprintf("%#v", b), fmt.Sprintf("%q", b)} {
 		if !strings.Contains(s, b.ClusterID()) {
 			t.Errorf("printed %q", s)
@@ -213,3 +214,16 @@ func field(t *testing.T, kubeconfig []byte, list, kind, name string) []byte {
 	}
 	return data
 }
+
+var testSecrets = sync.OnceValues(func() (*Bundle, error) { return NewBundle("v1.13.9") })
+
+func testBundle(t *testing.T) *Bundle {
+	t.Helper()
+	b, err := testSecrets()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+const sesame = "open-sesame-0123456789"
