@@ -14,8 +14,8 @@ import (
 )
 
 // Describe returns the input of the validation rules for a configuration. in has the patches of the machine.
-func Describe(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, in machineconfig.Input, config []byte) (rules.Machine, error) {
-	settings, err := machineconfig.SettingsOf(config)
+func Describe(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, in machineconfig.Input, config *machineconfig.Config) (rules.Machine, error) {
+	settings, err := config.Settings()
 	d := rules.Machine{
 		Settings: settings, Name: m.GetName(), IsWorker: m.Spec.ForProvider.Role == v1alpha1.RoleWorker, Address: addressOf(m),
 		TalosVersion: in.TalosVersion, IsApproved: m.Spec.ForProvider.Approved, Installer: Installer(c, m, "").Image,
@@ -26,10 +26,10 @@ func Describe(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, in machineconf
 	if err != nil || len(in.Patches) == 0 {
 		return d, err
 	}
-	d.References, d.Variables = machineconfig.References(in.Patches, config), slices.Collect(maps.Keys(variables(c, m)))
+	d.References, d.Variables = machineconfig.References(in.Patches, config.Bytes), slices.Collect(maps.Keys(variables(c, m)))
 	d.RestrictedLabels = slices.DeleteFunc(slices.Clone(d.Labels), func(key string) bool { return !isRestrictedLabel(key) })
 	d.PatchesImage = in.PatchedImage(config) != ""
-	if disk, err := machineconfig.InstallDiskOf(config); err == nil && !in.SelectsDisk(disk) {
+	if disk, err := config.InstallDisk(); err == nil && !in.SelectsDisk(disk) {
 		d.PatchedDisk = disk.String()
 	}
 	return d, nil

@@ -71,8 +71,11 @@ func readVolumeSpecs(
 	if err != nil {
 		return nil, false, err
 	}
-	specs, err = machineconfig.Volumes(c.Active)
-	return specs, c.Unmodified, err
+	parsed, err := machineconfig.Parse(c.Active)
+	if err != nil {
+		return nil, false, err
+	}
+	return parsed.Volumes(), c.Unmodified, nil
 }
 
 func errorOf(v talos.Volume) string {

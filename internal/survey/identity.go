@@ -29,9 +29,12 @@ func (o Observation) Membership() facts.Known[identity.Membership] {
 	if !ok {
 		return facts.Unknown[identity.Membership]("cannot read its configuration: " + o.Config.Why())
 	}
-	is, err := machineconfig.Identify(config.Active)
+	c, err := machineconfig.Parse(config.Active)
 	if err != nil {
 		return facts.Unknown[identity.Membership](err.Error())
 	}
-	return facts.Of(identity.Membership{ClusterID: is.ClusterID, Role: is.Role, Hostname: is.Hostname})
+	if !c.HasMain {
+		return facts.Unknown[identity.Membership]("its configuration lacks the v1alpha1 document with the machine and cluster sections")
+	}
+	return facts.Of(identity.Membership{ClusterID: c.Identity.ClusterID, Role: c.Identity.Role, Hostname: c.Identity.Hostname})
 }

@@ -62,6 +62,10 @@ func readVirtualIPs(ctx context.Context, m Machine) ([]netip.Addr, error) {
 	if err != nil {
 		return nil, err
 	}
-	network, err := machineconfig.NetworkOf(config.Active)
+	parsed, err := machineconfig.Parse(config.Active)
+	if err != nil {
+		return nil, err
+	}
+	network, err := parsed.Network()
 	return network.VirtualIPs(), err
 }

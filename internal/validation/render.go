@@ -111,8 +111,8 @@ func (j *Validator) renderAs(
 	if definer != "" {
 		in.Patches, v.notes = withoutUndefined(in.Patches, definer)
 	}
-	var config []byte
-	if config, v.err = machineconfig.Render(in); v.err == nil {
+	var config *machineconfig.Config
+	if config, v.err = machineconfig.Build(in); v.err == nil {
 		v.machine, v.err = spec.Describe(c, m, in, config)
 		v.usesAddress, v.err = spec.UsesAddress(in.Patches), cmp.Or(v.err, checkInstallImage(in, config, spec.Installer(c, m, "")))
 	}
@@ -164,7 +164,7 @@ func (lookup ConfigMapLookup) Text(ctx context.Context, namespace string, p v1al
 
 // checkInstallImage rejects a patch that sets an installer image with another schematic than the spec, because the provider would install
 // it, and then immediately replace it.
-func checkInstallImage(in machineconfig.Input, config []byte, desired installer.Spec) error {
+func checkInstallImage(in machineconfig.Input, config *machineconfig.Config, desired installer.Spec) error {
 	patched := installer.Spec{Image: in.PatchedImage(config)}
 	if patched.Image == "" || desired.SchematicID() == "" || patched.SchematicID() == desired.SchematicID() {
 		return nil

@@ -17,7 +17,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 func (e *external) setDriftStatus(mg *v1alpha1.TalosMachine) {
@@ -86,8 +85,8 @@ func (e *external) markConfig(mg *v1alpha1.TalosMachine, unfinished bool) {
 	if unfinished && s == configure.InSync && mg.GetCondition(v1alpha1.TypeConfigApplied).Status == corev1.ConditionFalse {
 		return
 	}
-	if config, _ := e.observed.Config.Get(); s == configure.InSync && !unfinished {
-		mg.Status.AtProvider.Config.APIServer = machineconfig.APIServerVersion(config.Active)
+	if s == configure.InSync && !unfinished {
+		mg.Status.AtProvider.Config.APIServer = e.observed.drift.APIServer
 	}
 	if v.status == corev1.ConditionTrue && status.IsBeforeFirstBoot(mg) {
 		status.MarkNotInstalled(mg)

@@ -52,7 +52,7 @@ func (b *bench) rendered(name string) []byte {
 	e.observed.Image = facts.Of(talos.Image{})
 	config, err := e.subject(m).Render(context.Background(), "v1.13.9")
 	b.must(err)
-	return config
+	return config.Bytes
 }
 
 // newBlank returns a bench with one blank worker that is declared and approved, and never was configured.

@@ -76,8 +76,8 @@ func (e *external) retryInstallerPull(mg *v1alpha1.TalosMachine) {
 func (e *external) failedPull(f facts.Cluster, mg *v1alpha1.TalosMachine) string {
 	desired := e.cluster.DesiredVersions().Kubernetes
 	notice := upgrade.FailedPullNotice(f, idOf(mg), desired, e.cluster.GetAnnotations()[v1alpha1.AnnotationKubelets])
-	running, known := e.observed.Config.Get()
-	if notice == "" || !known || !upgrade.IsKubeletOutdated(machineconfig.KubeletVersion(running.Active), desired) {
+	config, _ := e.observed.Config.Get()
+	if running, err := machineconfig.Parse(config.Active); err != nil || !upgrade.IsKubeletOutdated(running.KubeletVersion(), desired) {
 		return ""
 	}
 	return notice

@@ -15,7 +15,6 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/talos"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 )
 
@@ -50,7 +49,7 @@ func TestKubernetesUpgrade(t *testing.T) {
 	var order []string
 	b.OnConfig = func(x *fakecluster.Machine) {
 		part := " API server"
-		if machineconfig.KubeletVersion(x.Active) == after {
+		if x.Parsed().KubeletVersion() == after {
 			part = " kubelet"
 		}
 		if !slices.Contains(order, x.Name+part) {
@@ -58,7 +57,7 @@ func TestKubernetesUpgrade(t *testing.T) {
 		}
 		for _, o := range b.Machines {
 			for _, client := range []string{"kubelet", "kube-controller-manager", "kube-scheduler"} {
-				if machineconfig.APIServerVersion(o.Active) == before && strings.Contains(string(x.Active), client+":"+after) {
+				if o.Parsed().APIServerVersion() == before && strings.Contains(string(x.Active), client+":"+after) {
 					b.Violatedf("the %s of %s is newer than the API server of %s", client, x.Name, o.Name)
 				}
 			}
@@ -67,7 +66,7 @@ func TestKubernetesUpgrade(t *testing.T) {
 	b.declareVersions("v1.13.9", after)
 	done := func() bool {
 		return !slices.ContainsFunc(b.Machines, func(x *fakecluster.Machine) bool {
-			return machineconfig.KubeletVersion(x.Active) != after || b.node(x.Name).Spec.Unschedulable
+			return x.Parsed().KubeletVersion() != after || b.node(x.Name).Spec.Unschedulable
 		})
 	}
 	for range 3 * maxPasses {
@@ -108,7 +107,7 @@ func TestUpgradeWithOtherChanges(t *testing.T) {
 			change(b)
 			done := func() bool {
 				b.releaseKubelets()
-				return machineconfig.KubeletVersion(b.Machine("w-1").Active) == "v1.35.5" && b.allApplied(all)
+				return b.Machine("w-1").Parsed().KubeletVersion() == "v1.35.5" && b.allApplied(all)
 			}
 			if b.passAll(all, done); !done() {
 				t.Errorf(
@@ -153,7 +152,7 @@ func TestImagesArePulledBeforeUpgrade(t *testing.T) {
 		for _, name := range all {
 			b.pass(name)
 		}
-		if machineconfig.APIServerVersion(b.Machine("cp-2").Active) == "v1.36.0" {
+		if b.Machine("cp-2").Parsed().APIServerVersion() == "v1.36.0" {
 			return
 		}
 	}
@@ -171,7 +170,7 @@ func TestUpgradeDuringChange(t *testing.T) {
 	b.cordonBy("cp-2")
 	b.declareVersions("v1.13.9", "v1.36.0")
 	relax()
-	isUpgraded := func() bool { return machineconfig.APIServerVersion(b.Machine("cp-2").Active) == "v1.36.0" }
+	isUpgraded := func() bool { return b.Machine("cp-2").Parsed().APIServerVersion() == "v1.36.0" }
 	for range maxPasses { // The other machines have not pulled the images.
 		b.pass("cp-2")
 	}
@@ -208,7 +207,7 @@ func TestInitialKubeletVersion(t *testing.T) {
 			c.Status.AtProvider.Versions.Kubernetes = tc.runs
 			b.must(b.mgmt.Status().Update(t.Context(), c))
 			b.passUntil("w-1", func() bool { return x.Active != nil })
-			if got := machineconfig.KubeletVersion(x.Active); got != tc.want {
+			if got := x.Parsed().KubeletVersion(); got != tc.want {
 				t.Errorf("\n%s\nits kubelet is %s, want %s", tc.reason, got, tc.want)
 			}
 		})

@@ -46,7 +46,7 @@ type Machine struct {
 	Node, Disk string
 
 	// config is the active machine configuration. parsed holds the settings from it that map to spec fields.
-	config []byte
+	config *machineconfig.Config
 	parsed machineconfig.Input
 }
 
@@ -108,16 +108,18 @@ func readMachine(ctx context.Context, api API, address string) (Machine, error) 
 	case config.Active == nil:
 		return Machine{}, fmt.Errorf("the machine at %s has no active configuration", address)
 	}
-	if m.parsed, err = adapt.ReadBack(config.Active); err != nil {
+	if m.config, err = machineconfig.Parse(config.Active); err == nil {
+		m.parsed, err = adapt.ReadBack(m.config)
+	}
+	if err != nil {
 		return Machine{}, fmt.Errorf("cannot parse the configuration of the machine at %s: %w", address, err)
 	}
-	m.config = config.Active
 	return m, checkNotVirtual(m)
 }
 
 // checkNotVirtual rejects a machine that was reached through a virtual IP, because that address moves to other machines.
 func checkNotVirtual(m Machine) error {
-	network, err := machineconfig.NetworkOf(m.config)
+	network, err := m.config.Network()
 	if ip, _ := netip.ParseAddr(address.Host(m.Address)); slices.Contains(network.VirtualIPs(), ip) {
 		return fmt.Errorf("%s is a virtual IP, which machine %s holds at the moment", m.Address, m.name())
 	}

@@ -59,7 +59,7 @@ func Generate(namespace, name string, found []Machine) (*Manifests, error) {
 			"control plane address with --machines")
 	}
 	first := found[i]
-	bundle, err := pki.BundleOf(first.config)
+	bundle, err := pki.BundleOf(first.config.Bytes)
 	if err != nil {
 		return nil, fmt.Errorf("cannot extract the cluster secrets from %s: %w", first.name(), err)
 	}
@@ -121,8 +121,7 @@ func buildCluster(namespace, name string, first Machine, found []Machine) *v1alp
 			continue
 		}
 		count++
-		runs, _ := machineconfig.KubernetesVersions(m.config) // The configuration was already parsed successfully.
-		for _, v := range runs {
+		for _, v := range m.config.KubernetesVersions() {
 			if compat.Newer(v, p.Versions.Kubernetes) || p.Versions.Kubernetes == "" {
 				p.Versions.Kubernetes = v
 			}

@@ -1,6 +1,7 @@
 package adopt
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -12,6 +13,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"github.com/siderolabs/talos/pkg/machinery/config/machine"
 	"go.yaml.in/yaml/v4"
+
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 const document = "apiVersion: v1alpha1\nkind: "
@@ -137,7 +140,7 @@ func TestImportLosesNothing(t *testing.T) {
 
 func TestImportNamesLostFields(t *testing.T) {
 	found := talosctlCluster(t, 13, nil)
-	found[1].config = []byte(strings.Replace(string(found[1].config), "    token: ", "    token: other", 1))
+	found[1].config, _ = machineconfig.Parse(bytes.Replace(found[1].config.Bytes, []byte("    token: "), []byte("    token: other"), 1))
 	d, err := Generate("metal", "", found)
 	if err != nil {
 		t.Fatal(err)

@@ -135,16 +135,13 @@ func (d *Manifests) describeUpgrade(m MachineManifest) []string {
 
 // describeConfigChanges describes how adoption would change the active configuration of a machine, and lists the affected fields.
 func (d *Manifests) describeConfigChanges(m MachineManifest) (changes, fields []string) {
-	wanted, err := machineconfig.Render(d.renderInput(m))
+	wanted, err := machineconfig.Build(d.renderInput(m))
 	if err != nil {
 		return []string{fmt.Sprintf("The provider could not update this machine, because its configuration cannot be rendered: %v.", err)},
 			[]string{err.Error()}
 	}
-	c, err := machineconfig.Compare(wanted, m.observed.config)
-	switch {
-	case err != nil:
-		return []string{fmt.Sprintf("Cannot compare the active configuration of this machine: %v.", err)}, []string{err.Error()}
-	case c.Equal:
+	c := machineconfig.Compare(wanted, m.observed.config)
+	if c.Equal {
 		return nil, nil
 	}
 	reboot := map[machineconfig.Tristate]string{

@@ -87,15 +87,15 @@ func describeOverlay(o imagefactory.Overlay) string {
 }
 
 // patchedImage returns the installer image that a patch sets in the rendered configuration, or an empty string.
-func (s source) patchedImage(config []byte) string {
-	if image := machineconfig.InstallImage(config); image != spec.Installer(s.cluster, s.machine, "").Default() {
+func (s source) patchedImage(config *machineconfig.Config) string {
+	if image := config.InstallImage; image != spec.Installer(s.cluster, s.machine, "").Default() {
 		return image
 	}
 	return ""
 }
 
 // selectImage returns the installer of an installed machine with the rendered configuration.
-func (s source) selectImage(config []byte, running installer.Running) (image string, stop error) {
+func (s source) selectImage(config *machineconfig.Config, running installer.Running) (image string, stop error) {
 	desired := spec.Installer(s.cluster, s.machine, "")
 	desired.Patched = s.patchedImage(config)
 	if running.Factory != "" { // The provider config is not available, and may name this factory.
@@ -105,9 +105,9 @@ func (s source) selectImage(config []byte, running installer.Running) (image str
 }
 
 // runningImage returns the image that the machine has reported. Without a status, it assumes that the spec is rolled out.
-func (s source) runningImage(config []byte) installer.Running {
+func (s source) runningImage(config *machineconfig.Config) installer.Running {
 	r, isObserved := spec.ObservedImage(s.machine)
-	if r.Configured = machineconfig.InstallImage(config); isObserved {
+	if r.Configured = config.InstallImage; isObserved {
 		return r
 	}
 	specified := spec.Installer(s.cluster, s.machine, "")
@@ -118,7 +118,7 @@ func (s source) runningImage(config []byte) installer.Running {
 }
 
 // addImage adds the effect of the installer to the change of a machine. have and want are its configurations.
-func (c *Change) addImage(from, to source, have, want []byte) {
+func (c *Change) addImage(from, to source, have, want *machineconfig.Config) {
 	running, upgrade := from.runningImage(have), describeUpgrade(from, to)
 	was, _ := from.selectImage(have, running)
 	is, stop := to.selectImage(want, running)

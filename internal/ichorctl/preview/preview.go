@@ -273,10 +273,7 @@ func compareMachine(from, to source) (Change, error) {
 		change.Diff = "# The previous configuration cannot be rendered, so it was not compared"
 		return change, nil //nolint:nilerr // The change corrects the error.
 	}
-	is, err := machineconfig.Compare(want, have)
-	if err != nil {
-		return Change{}, err
-	}
+	is := machineconfig.Compare(want, have)
 	change.Diff, change.Restarted = is.Explained(), is.Restarts
 	if to.machine.Spec.ForProvider.Role == v1alpha1.RoleWorker { // A worker does not run the control plane components in its configuration.
 		change.Restarted = slices.DeleteFunc(change.Restarted, func(part string) bool {
@@ -310,7 +307,7 @@ func effectOf(is machineconfig.Comparison, restarted []string) Effect {
 }
 
 // render renders the configuration of a machine with sample keys, and without the patches that cannot be read.
-func render(s source) ([]byte, error) {
+func render(s source) (*machineconfig.Config, error) {
 	bundle, err := pki.Sample()
 	if err != nil {
 		return nil, err
@@ -325,7 +322,7 @@ func render(s source) ([]byte, error) {
 }
 
 // renderWith renders the configuration of a machine with the patches for which read returns a text.
-func (s source) renderWith(bundle *pki.Bundle, read func(spec.Patch) ([]byte, bool)) ([]byte, error) {
+func (s source) renderWith(bundle *pki.Bundle, read func(spec.Patch) ([]byte, bool)) (*machineconfig.Config, error) {
 	c, m := s.cluster.DeepCopy(), s.machine
 	delete(c.Annotations, v1alpha1.AnnotationKubelets) // Kubelets are upgraded later. Show their final version.
 	in := spec.Input(c, m, "")
@@ -336,7 +333,7 @@ func (s source) renderWith(bundle *pki.Bundle, read func(spec.Patch) ([]byte, bo
 			in.Patches = append(in.Patches, p.Load(text))
 		}
 	}
-	return machineconfig.Render(in)
+	return machineconfig.Build(in)
 }
 
 // errUnread reports that a configuration is invalid without the patches that cannot be read. It may be valid with them.

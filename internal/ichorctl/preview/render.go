@@ -82,14 +82,15 @@ func (f *Files) Render(ctx context.Context, key types.NamespacedName, bundle *pk
 func (f *Files) renderMachine(s source, bundle *pki.Bundle) (data []byte, omitted []string, err error) {
 	if bundle == nil {
 		secrets, configMaps := describeUnread(s)
-		if data, err = render(s); err != nil {
+		config, err := render(s)
+		if err != nil {
 			return nil, nil, err
 		}
 		sample, _ := pki.Sample() // The rendering has used it.
-		data, err = machineconfig.WithPlaceholders(sample, data)
+		data, err = machineconfig.WithPlaceholders(sample, config.Bytes)
 		return data, append(secrets, configMaps...), err
 	}
-	data, err = s.renderWith(bundle, func(p spec.Patch) ([]byte, bool) {
+	config, err := s.renderWith(bundle, func(p spec.Patch) ([]byte, bool) {
 		text, ok := f.patchText(s, p)
 		if !ok {
 			omitted = append(omitted, p.Name)
@@ -99,7 +100,10 @@ func (f *Files) renderMachine(s source, bundle *pki.Bundle) (data []byte, omitte
 	if len(omitted) > 0 {
 		return nil, nil, fmt.Errorf("cannot read %s. Add its ConfigMap or its unencrypted Secret to the files", omitted[0])
 	}
-	return data, nil, err
+	if err != nil {
+		return nil, nil, err
+	}
+	return config.Bytes, nil, nil
 }
 
 func (f *Files) patchText(s source, p spec.Patch) ([]byte, bool) {

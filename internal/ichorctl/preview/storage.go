@@ -11,9 +11,8 @@ import (
 
 // refusedVolume explains why an installed machine could not open a volume with the desired configuration, or returns an empty string. It
 // assumes that the machine has STATE, EPHEMERAL and the volumes of both configurations.
-func refusedVolume(have, want []byte) string {
-	before, _ := machineconfig.Volumes(have) // Both configurations were just rendered.
-	after, _ := machineconfig.Volumes(want)
+func refusedVolume(have, want *machineconfig.Config) string {
+	before, after := have.Volumes(), want.Volumes()
 	for _, name := range slices.Sorted(maps.Keys(after)) {
 		running, isDefined := before[name]
 		exists := name == volume.State || name == "EPHEMERAL" || (isDefined && volume.IsUserDefined(name))

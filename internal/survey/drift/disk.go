@@ -24,18 +24,14 @@ func (c *comparison) compareDisk(context.Context) error {
 		config.Persistent = config.Active
 		return nil
 	}
-	persistent, err := machineconfig.Compare(c.result.Desired, disk)
+	stored, err := machineconfig.Parse(disk)
 	if err != nil {
 		return fmt.Errorf("cannot compare the configuration on disk: %w", err)
 	}
-	if config.Persistent = facts.Of(persistent.Equal); config.Last.Phase != phase.Tried {
+	if config.Persistent = facts.Of(machineconfig.Compare(c.desired, stored).Equal); config.Last.Phase != phase.Tried {
 		return nil
 	}
-	running, err := machineconfig.Compare(c.actual.Active, disk)
-	if err != nil {
-		return fmt.Errorf("cannot compare the running configuration to the one on disk: %w", err)
-	}
-	if *config = c.times.FindTry(*config, facts.Of(!running.Equal)); config.Undo == configure.ByProvider {
+	if *config = c.times.FindTry(*config, facts.Of(!machineconfig.Compare(c.running, stored).Equal)); config.Undo == configure.ByProvider {
 		c.result.Previous = disk
 	}
 	return nil

@@ -74,6 +74,8 @@ type Result struct {
 	Config configure.Config
 	// Desired is the rendered configuration. Previous is the configuration on disk, if the machine is trying another one.
 	Desired, Previous []byte
+	// APIServer is the running API server version, or empty.
+	APIServer string
 	// Kubernetes is the result of upgrade.SentVersion for Desired.
 	Kubernetes string
 	// Keys identifies the disk encryption keys of the running configuration. It is set together with Config.Volumes.
@@ -110,7 +112,9 @@ type comparison struct {
 	record v1alpha1.ChangeRecord
 	times  configure.Timing
 	actual talos.Config
-	talos  upgrade.Talos
+	// running is the active configuration of actual, and desired is the rendered one.
+	running, desired *machineconfig.Config
+	talos            upgrade.Talos
 }
 
 // Detect compares a configured machine with its spec. After an error, the result holds the fields that were computed before it.
@@ -183,6 +187,10 @@ func (c *comparison) run(ctx context.Context) (err error) {
 		c.result.Config.Active = facts.Unknown[bool](why)
 		return nil
 	}
+	if c.running, err = machineconfig.Parse(c.actual.Active); err != nil {
+		return fmt.Errorf("cannot compare the running configuration: %w", err)
+	}
+	c.result.APIServer = c.running.APIServerVersion()
 	if c.result.Contract = facts.Of(""); c.Access.Bundle().Contract() == "" {
 		return c.findContract(ctx)
 	}
@@ -212,7 +220,7 @@ func (c *comparison) missingInput() string {
 
 func (c *comparison) runningInput(ctx context.Context) (machineconfig.Input, error) {
 	version, _ := c.Live.TalosVersion.Get()
-	return c.input(ctx, version, c.actual.Active)
+	return c.input(ctx, version, c.running)
 }
 
 // findContract determines the Talos version that the running configuration was generated for. Nothing is rendered before the cluster has
@@ -232,7 +240,7 @@ func (c *comparison) findContract(ctx context.Context) error {
 // withRunningKubernetes returns the input with the Kubernetes version that the machine runs, unless the patches need the desired version.
 func (c *comparison) withRunningKubernetes(in machineconfig.Input) machineconfig.Input {
 	kept := in
-	kept.KubernetesVersion = cmp.Or(machineconfig.APIServerVersion(in.Running), machineconfig.KubeletVersion(in.Running))
+	kept.KubernetesVersion = cmp.Or(in.Running.APIServerVersion(), in.Running.KubeletVersion())
 	kept.KubeletVersion = ""
 	if _, err := machineconfig.Render(kept); err != nil {
 		return in
@@ -257,7 +265,7 @@ func (c *comparison) compareActive(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	running, desired := c.actual.Active, c.actual.Active
+	running, desired := c.running, c.running
 	image, _ := c.Image.Get()
 	stored, _ := c.matched.Load(c.Machine.GetUID())
 	last, _ := stored.(match)
@@ -268,16 +276,13 @@ func (c *comparison) compareActive(ctx context.Context) error {
 			return err
 		}
 	}
-	active, err := machineconfig.Compare(desired, running)
-	if err != nil {
-		return fmt.Errorf("cannot compare the running configuration: %w", err)
-	}
+	active := machineconfig.Compare(desired, running)
 	if active.Equal {
 		c.matched.Store(c.Machine.GetUID(), match{
 			input: digest, image: image, notice: c.result.ImageNotice, isPatched: c.result.PatchesImage, warnings: c.result.Warnings,
 		})
 	}
-	c.result.Desired, c.result.Diff = desired, facts.Of(active.Explained())
+	c.desired, c.result.Desired, c.result.Diff = desired, desired.Bytes, facts.Of(active.Explained())
 	const maxDeferred = 3
 	c.result.Deferred = strings.Join(active.Deferred[:min(len(active.Deferred), maxDeferred)], ". ")
 	c.setDifference(active, desired, running)
@@ -285,22 +290,23 @@ func (c *comparison) compareActive(ctx context.Context) error {
 }
 
 // setDifference describes the change from the running configuration to the desired one.
-func (c *comparison) setDifference(active machineconfig.Comparison, desired, running []byte) {
+func (c *comparison) setDifference(active machineconfig.Comparison, desired, running *machineconfig.Config) {
 	config := &c.result.Config
 	config.Active, config.Change = facts.Of(active.Equal), active.Name(c.Access.Bundle())
 	config.NeedsReboot = facts.Unknown[bool]("it is unknown whether Talos can apply this change without a reboot")
 	if active.NeedsReboot == machineconfig.Yes || active.NeedsReboot == machineconfig.No {
 		config.NeedsReboot = facts.Of(active.NeedsReboot == machineconfig.Yes)
 	}
-	config.Drain = !active.Equal && (machineconfig.ReplacesKubelet(desired, running) || c.replacesNode(desired, running))
-	config.Irreversible = !upgrade.SameMinor(machineconfig.APIServerVersion(running), machineconfig.APIServerVersion(desired))
+	// Kubernetes requires a drain before the kubelet gets another minor version.
+	config.Drain = !active.Equal && (!upgrade.SameMinor(desired.KubeletVersion(), running.KubeletVersion()) || c.replacesNode(desired, running))
+	config.Irreversible = !upgrade.SameMinor(running.APIServerVersion(), desired.APIServerVersion())
 }
 
 // replacesNode reports whether the kubelet may register another Node. A Node that may belong to another machine is never drained, and a
 // new hostname is the correction for it.
-func (c *comparison) replacesNode(desired, running []byte) bool {
+func (c *comparison) replacesNode(desired, running *machineconfig.Config) bool {
 	m, _ := c.Facts.Machine(facts.MachineID(c.Machine.GetUID()))
-	to, _ := machineconfig.SettingsOf(desired)
-	from, _ := machineconfig.SettingsOf(running) // An unreadable name counts as a change.
+	to, _ := desired.Settings()
+	from, _ := running.Settings() // An unreadable name counts as a change.
 	return to.NodeName() != from.NodeName() && len(m.SameNodename)+len(m.LeftoverNodes) == 0
 }

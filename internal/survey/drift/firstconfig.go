@@ -26,13 +26,13 @@ func (s Subject) FirstConfig(ctx context.Context) ([]byte, error) {
 	}
 	config, err := s.render(in)
 	if err == nil {
-		err = checkMedium(medium, config)
+		err = upgrade.CheckMedium(medium, config.KubernetesVersions())
 	}
 	if err != nil {
 		return nil, s.explainRejection(ctx, err)
 	}
 	_, err = s.review(in, config, nil)
-	return config, cmp.Or(err, s.checkFirstImage(in, config), s.checkStorage(config), s.checkLinks(config))
+	return config.Bytes, cmp.Or(err, s.checkFirstImage(in, config), s.checkStorage(config), s.checkLinks(config))
 }
 
 // explainRejection names the Talos version of the machine as the cause of an error, if the desired version accepts the configuration.
@@ -52,16 +52,8 @@ func (s Subject) explainRejection(ctx context.Context, err error) error {
 		m.Version, err, m.Desired)}
 }
 
-func checkMedium(medium string, config []byte) error {
-	all, err := machineconfig.KubernetesVersions(config)
-	if err != nil {
-		return err
-	}
-	return upgrade.CheckMedium(medium, all)
-}
-
 // Render returns the first configuration of a machine that runs the given Talos version.
-func (s Subject) Render(ctx context.Context, version string) ([]byte, error) {
+func (s Subject) Render(ctx context.Context, version string) (*machineconfig.Config, error) {
 	in, err := s.input(ctx, version, nil)
 	if err != nil {
 		return nil, err

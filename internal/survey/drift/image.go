@@ -1,7 +1,6 @@
 package drift
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -82,12 +81,12 @@ func (s Subject) JoinsWithTaint() bool {
 }
 
 // checkFirstImage checks the installer that a machine runs for its first configuration, or in the upgrade that follows it.
-func (s Subject) checkFirstImage(in machineconfig.Input, config []byte) error {
+func (s Subject) checkFirstImage(in machineconfig.Input, config *machineconfig.Config) error {
 	if s.isInstalled() && !s.talosBuild().IsDue() {
 		return nil
 	}
 	desired := s.installer()
-	desired.Patched, desired.IgnoresKernelArgs = in.PatchedImage(config), machineconfig.CmdlineOf(config).IgnoresImage
+	desired.Patched, desired.IgnoresKernelArgs = in.PatchedImage(config), config.Cmdline.IgnoresImage
 	if _, err := installer.Select(desired, s.runningImage()); err != nil {
 		return RefusedError{fmt.Errorf("cannot install Talos: %w", err)}
 	}
@@ -105,15 +104,15 @@ func (c *comparison) hasFailedPull(in machineconfig.Input) bool {
 
 // renderWithImage renders the desired configuration of a running machine, selects the installer of its next upgrade, and returns the
 // notice about its image.
-func (c *comparison) renderWithImage(in machineconfig.Input) (config []byte, notice string, err error) {
+func (c *comparison) renderWithImage(in machineconfig.Input) (config *machineconfig.Config, notice string, err error) {
 	desired, running := c.installer(), c.runningImage()
-	running.Configured = machineconfig.InstallImage(c.actual.Active)
+	running.Configured = c.running.InstallImage
 	in.InstallImage, _ = installer.Select(desired, running) // A patch may still replace the image.
 	c.talos.Image = in.InstallImage
 	if config, err = c.render(in); err != nil {
 		return nil, "", err
 	}
-	have, want := cmdlineOf(c.actual.Active, running), cmdlineOf(config, running)
+	have, want := cmdlineOf(c.running, running), cmdlineOf(config, running)
 	desired.Patched, desired.IgnoresKernelArgs = in.PatchedImage(config), want.IgnoresImage
 	c.result.PatchesImage = facts.Of(desired.Patched != "")
 	if c.talos.Image, c.talos.ImageErr = installer.Select(desired, running); c.talos.ImageErr != nil && desired.Patched == "" {
@@ -122,7 +121,7 @@ func (c *comparison) renderWithImage(in machineconfig.Input) (config []byte, not
 			return nil, "", err
 		}
 	}
-	warnings, err := c.review(in, config, c.actual.Active)
+	warnings, err := c.review(in, config, c.running)
 	if c.result.Warnings = facts.Of(warnings); err != nil {
 		return nil, "", err
 	}
@@ -134,10 +133,10 @@ func (c *comparison) renderWithImage(in machineconfig.Input) (config []byte, not
 	return config, notice, nil
 }
 
-// cmdlineOf skips the parsing in the common case, in which the configuration cannot affect the kernel arguments.
-func cmdlineOf(config []byte, running installer.Running) installer.Cmdline {
-	if !running.UsesGRUB && !bytes.Contains(config, []byte("extraKernelArgs")) {
+// cmdlineOf is zero in the common case, in which the configuration cannot affect the kernel arguments.
+func cmdlineOf(config *machineconfig.Config, running installer.Running) installer.Cmdline {
+	if !running.UsesGRUB && !config.Cmdline.HasExtraArgs {
 		return installer.Cmdline{}
 	}
-	return machineconfig.CmdlineOf(config)
+	return config.Cmdline
 }

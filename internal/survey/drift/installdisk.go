@@ -16,12 +16,12 @@ const maxMatches = 16
 
 // InstallDisk returns the disks that a first configuration selects on the machine. If the configuration could overwrite the wrong disk,
 // the error is a RefusedError.
-func (s Subject) InstallDisk(config []byte) (*v1alpha1.InstallDiskObservation, error) {
+func (s Subject) InstallDisk(config *machineconfig.Config) (*v1alpha1.InstallDiskObservation, error) {
 	disks, known := s.Disks.Get()
 	if !known {
 		return nil, fmt.Errorf("cannot configure %q: its disks are unknown: %s", s.Machine.GetName(), s.Disks.Why())
 	}
-	selected, err := machineconfig.InstallDiskOf(config)
+	selected, err := config.InstallDisk()
 	if err != nil {
 		return nil, err
 	}
@@ -63,15 +63,11 @@ func (s Subject) ObserveFirstConfig(ctx context.Context) (disk *v1alpha1.Install
 }
 
 // checkStorage returns an error unless a first configuration selects one disk, and Talos can create its encrypted volumes.
-func (s Subject) checkStorage(config []byte) error {
+func (s Subject) checkStorage(config *machineconfig.Config) error {
 	if _, err := s.InstallDisk(config); err != nil {
 		return err
 	}
-	volumes, err := machineconfig.Volumes(config)
-	if err != nil {
-		return err
-	}
-	if err := volume.CheckNodeID(v1alpha1.PlainUUID(s.Live.UUID), volumes); err != nil {
+	if err := volume.CheckNodeID(v1alpha1.PlainUUID(s.Live.UUID), config.Volumes()); err != nil {
 		return RefusedError{err}
 	}
 	return nil

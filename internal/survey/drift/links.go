@@ -12,8 +12,8 @@ import (
 )
 
 // checkLinks returns an error unless the machine has the links that a first configuration depends on.
-func (s Subject) checkLinks(config []byte) error {
-	network, err := machineconfig.NetworkOf(config)
+func (s Subject) checkLinks(config *machineconfig.Config) error {
+	network, err := config.Network()
 	if err != nil || len(network.Links) == 0 {
 		return err
 	}

@@ -21,8 +21,8 @@ import (
 func TestLargeConfigurationsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		inputs := map[string]machineconfig.Input{
-			"heavy": {Running: bytes.Repeat([]byte("key: value\n"), 200_000)},
-			"other": {Running: bytes.Repeat([]byte("key: value\n"), 10_000)},
+			"heavy": {Running: lines(200_000)},
+			"other": {Running: lines(10_000)},
 		}
 		refused := 0
 		r := LimitMemory(reconcile.Func(func(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
@@ -75,7 +75,7 @@ func (m slowMachine) DefaultBootEntry(context.Context) (string, error) {
 }
 
 func TestSlowMachineKeepsNoSmallReservation(t *testing.T) {
-	in := machineconfig.Input{Running: bytes.Repeat([]byte("key: value\n"), 20_000)}
+	in := machineconfig.Input{Running: lines(20_000)}
 	isFree := func() bool {
 		release, ok := in.Cost().Pool().TryReserve("slow", int64(in.Cost()))
 		if ok {
@@ -104,4 +104,8 @@ func TestSlowMachineKeepsNoSmallReservation(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+func lines(n int) *machineconfig.Config {
+	return &machineconfig.Config{Bytes: bytes.Repeat([]byte("key: value\n"), n)}
 }

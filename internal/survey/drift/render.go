@@ -43,8 +43,8 @@ type Subject struct {
 // A RefusedError means that a valid configuration does not fit the boot medium or the hardware of a machine.
 type RefusedError struct{ error }
 
-func (s Subject) render(in machineconfig.Input) ([]byte, error) {
-	config, err := machineconfig.Render(in)
+func (s Subject) render(in machineconfig.Input) (*machineconfig.Config, error) {
+	config, err := machineconfig.Build(in)
 	if err != nil {
 		return nil, fmt.Errorf("cannot render the configuration of %q: %w", s.Machine.GetName(), err)
 	}
@@ -52,7 +52,7 @@ func (s Subject) render(in machineconfig.Input) ([]byte, error) {
 }
 
 // input collects the inputs of a configuration. running is nil for a machine in maintenance mode.
-func (s Subject) input(ctx context.Context, version string, running []byte) (machineconfig.Input, error) {
+func (s Subject) input(ctx context.Context, version string, running *machineconfig.Config) (machineconfig.Input, error) {
 	in, desired := spec.Input(s.Cluster, s.Machine, s.Access.ImageFactory()), s.installer()
 	if in.Bundle = s.Access.Bundle(); in.Bundle == nil {
 		return in, fmt.Errorf("cannot render the configuration of %q: the provider does not have the PKI of TalosCluster %q",

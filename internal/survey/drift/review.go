@@ -13,7 +13,7 @@ import (
 
 // review applies the validation rules. running is nil for a first configuration. It ignores the rules that predict a refusal by Talos or
 // by the upgrade, which decide from the state of the machine.
-func (s Subject) review(in machineconfig.Input, desired, running []byte) (warnings []string, refusal error) {
+func (s Subject) review(in machineconfig.Input, desired, running *machineconfig.Config) (warnings []string, refusal error) {
 	d, err := spec.Describe(s.Cluster, s.Machine, in, desired)
 	if err != nil {
 		return nil, err
@@ -24,7 +24,7 @@ func (s Subject) review(in machineconfig.Input, desired, running []byte) (warnin
 	c.IsUncertain = s.Cluster.GetAnnotations()[v1alpha1.AnnotationBootstrapped] != "" || p.SecretsRef != nil || p.RestoreFrom != nil
 	if running != nil {
 		previous := d
-		if !bytes.Equal(desired, running) { // Describing is half of the cost of a restart.
+		if !bytes.Equal(desired.Bytes, running.Bytes) { // Describing is half of the cost of a restart.
 			previous, err = spec.Describe(s.Cluster, s.Machine, in, running)
 		}
 		if previous.BootVersion, _ = s.Live.TalosVersion.Get(); !s.talosBuild().IsDue() {
@@ -48,14 +48,14 @@ func (s Subject) review(in machineconfig.Input, desired, running []byte) (warnin
 }
 
 // correctsBoot reports whether the desired configuration removes a setting with which the next Talos version must not boot.
-func (c *comparison) correctsBoot(desired []byte) bool {
+func (c *comparison) correctsBoot(desired *machineconfig.Config) bool {
 	if !c.talos.IsDue() {
 		return false
 	}
-	from, _ := machineconfig.SettingsOf(c.actual.Active) // The review has already handled an unreadable configuration.
+	from, _ := c.running.Settings() // The review has already handled an unreadable configuration.
 	if len(from.Unusable) == 0 {
 		return false
 	}
-	to, _ := machineconfig.SettingsOf(desired)
+	to, _ := desired.Settings()
 	return rules.CorrectsBoot(from, to, c.talos.Desired)
 }

@@ -38,10 +38,7 @@ func InstallationOf(r v1alpha1.ChangeRecord) upgrade.Installation {
 func (c *comparison) planUpgrade(ctx context.Context) (err error) {
 	t, last, config := c.talos, InstallationOf(c.record), c.result.Config
 	if t.IsDue() || config.Last.IsOpenUpgrade() {
-		t.ExperimentalEtcdArgs = slices.Concat(
-			machineconfig.ExperimentalEtcdArgs(c.actual.Active),
-			machineconfig.ExperimentalEtcdArgs(c.result.Desired),
-		)
+		t.ExperimentalEtcdArgs = slices.Concat(c.running.ExperimentalEtcdArgs, c.desired.ExperimentalEtcdArgs)
 	}
 	switch {
 	case !config.Active.IsKnown() || !config.Last.IsOpenUpgrade() || !facts.Is(config.BootID, last.BootID):
@@ -82,11 +79,9 @@ func (c *comparison) installerEnded(ctx context.Context) (bool, error) {
 
 // compareKubernetes sets the version notices, and the images to pull.
 func (c *comparison) compareKubernetes(ctx context.Context) error {
-	desired, kubelet := c.Cluster.DesiredVersions().Kubernetes, machineconfig.KubeletVersion(c.actual.Active)
+	desired, kubelet := c.Cluster.DesiredVersions().Kubernetes, c.running.KubeletVersion()
 	if configure.Verdict(c.result.Config) == configure.InSync {
-		running, _ := machineconfig.KubernetesVersions(c.actual.Active) // The comparison has already parsed this configuration.
-		c.result.VersionNotice = cmp.Or(c.talos.Notice(),
-			upgrade.KubernetesNotice(c.Cluster.GetName(), desired, running))
+		c.result.VersionNotice = cmp.Or(c.talos.Notice(), upgrade.KubernetesNotice(c.Cluster.GetName(), desired, c.running.KubernetesVersions()))
 		c.result.KubeletNotice = cmp.Or(c.FailedPull, upgrade.KubeletNotice(c.Facts, kubelet, desired))
 	}
 	m, _ := c.Facts.Machine(facts.MachineID(c.Machine.GetUID()))
@@ -98,15 +93,13 @@ func (c *comparison) compareKubernetes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	pods, system, err := machineconfig.NextImages(upgraded, c.actual.Active)
-	if err == nil {
-		c.result.Images = &Images{Pods: pods, System: system}
-	}
-	return err
+	pods, system := machineconfig.NextImages(upgraded, c.running)
+	c.result.Images = &Images{Pods: pods, System: system}
+	return nil
 }
 
 // upgradedConfig returns the desired configuration with all components at the desired Kubernetes version.
-func (c *comparison) upgradedConfig(ctx context.Context) ([]byte, error) {
+func (c *comparison) upgradedConfig(ctx context.Context) (*machineconfig.Config, error) {
 	in, err := c.runningInput(ctx)
 	if err != nil {
 		return nil, err

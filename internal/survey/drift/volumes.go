@@ -35,14 +35,7 @@ func (c *comparison) readVolumes(ctx context.Context) error {
 		config.Active = facts.Unknown[bool](err.Error())
 		return nil // An unknown fact blocks the change, and the condition reports the cause.
 	}
-	running, err := machineconfig.Volumes(c.actual.Active)
-	if err != nil {
-		return err
-	}
-	desired, err := machineconfig.Volumes(c.result.Desired)
-	if err != nil {
-		return err
-	}
+	running, desired := c.running.Volumes(), c.desired.Volumes()
 	config.Volumes, c.result.Keys = existingVolumes(statuses, running, desired, c.Live.Stage == "running"), machineconfig.KeysName(c.Access.Bundle(), running)
 	if config.Keys = (configure.Keys{Unmodified: c.actual.Unmodified, Changed: record.Changed}); record.Keys == c.result.Keys {
 		if config.Keys.ActiveIn = record.BootID; c.Clock.Since(record.EnrolledAt.Time) < keyTestValidity {

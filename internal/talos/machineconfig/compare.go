@@ -1,16 +1,12 @@
 package machineconfig
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"hash"
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
-	"github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 
 	"github.com/maesh/provider-ichor/internal/talos/doctree"
 	"github.com/maesh/provider-ichor/internal/talos/pki"
@@ -51,22 +47,15 @@ type Comparison struct {
 // Compare compares the desired configuration of a machine with the running one. It ignores comments and field order. It also ignores the
 // installer image, which matters only for an installation and is updated with the next change. A configuration that requires a newer
 // Talos version is still compared, but the diff hides all of its values.
-func Compare(desired, actual []byte) (Comparison, error) {
-	if bytes.Equal(desired, actual) {
-		return Comparison{Equal: true, NeedsReboot: No}, nil
+func Compare(desired, actual *Config) Comparison {
+	if desired.digest == actual.digest {
+		return Comparison{Equal: true, NeedsReboot: No}
 	}
-	known := Normalize(&desired, &actual)
-	want, err := doctree.Parse(desired)
-	if err != nil {
-		return Comparison{}, fmt.Errorf("cannot read the desired machine configuration: %w", err)
-	}
-	have, err := doctree.Parse(actual)
-	if err != nil {
-		return Comparison{}, fmt.Errorf("cannot read the running machine configuration: %w", err)
-	}
-	for _, at := range installers {
-		doctree.Prune(doctree.Find(have, at.document), at.main.Child("image"))
-		doctree.Prune(doctree.Find(want, at.document), at.main.Child("image"))
+	want, wantErr := desired.Normal()
+	have, haveErr := actual.Normal()
+	known := wantErr == nil && haveErr == nil
+	if !known {
+		want, have = desired.raw(), actual.raw()
 	}
 	d := diff{known: known, secrets: secretsIn(doctree.Merge(want), doctree.Merge(have)), digest: sha256.New(), effects: newEffects(have, want)}
 	doctree.WalkDifferences(doctree.Merge(have), doctree.Merge(want), nil, d.add)
@@ -80,21 +69,13 @@ func Compare(desired, actual []byte) (Comparison, error) {
 		IsDeferred:  d.count > 0 && !d.effects.actsNow,
 		differences: d.count,
 		digest:      d.digest.Sum(nil),
-	}, nil
+	}
 }
 
 // Explained returns the diff, followed by a comment line for each deferred setting.
 func (c Comparison) Explained() string {
 	const maxNotes = 10
 	return strings.Join(append([]string{c.Diff}, c.Deferred[:min(len(c.Deferred), maxNotes)]...), "\n# ")
-}
-
-// installers lists the paths at which a configuration specifies the installer image.
-var installers = []struct {
-	document string
-	main     doctree.Path
-}{
-	{doctree.Main, doctree.Path{"machine", "install"}}, {runtime.UnattendedInstallConfigKind, doctree.Path{"installer"}},
 }
 
 // Name returns an identifier for the diff, or an empty string if the configurations are equal. Machines that need the same change get the
@@ -104,25 +85,6 @@ func (c Comparison) Name(b *pki.Bundle) string {
 		return ""
 	}
 	return b.Name(c.digest)
-}
-
-// Normalize re-encodes the configurations with the Talos types, so that equivalent values have the same representation. It reports
-// whether those types support every field. If they do not, all configurations are left unchanged.
-func Normalize(configs ...*[]byte) bool {
-	written := make([][]byte, len(configs))
-	for i, c := range configs {
-		loaded, err := configloader.NewFromBytes(*c)
-		if err != nil || !canClone(loaded.Documents()) {
-			return false
-		}
-		if written[i], err = encode(loaded.Clone()); err != nil {
-			return false
-		}
-	}
-	for i, c := range configs {
-		*c = written[i]
-	}
-	return true
 }
 
 // A diff accumulates the differences between two configurations.

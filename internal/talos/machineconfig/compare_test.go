@@ -14,11 +14,7 @@ import (
 
 func compare(t *testing.T, desired, actual []byte) Comparison {
 	t.Helper()
-	c, err := Compare(desired, actual)
-	if err != nil {
-		t.Fatalf("Compare: %v", err)
-	}
-	return c
+	return Compare(parse(t, desired), parse(t, actual))
 }
 
 func patched(t *testing.T, all ...string) []byte {
@@ -114,19 +110,10 @@ func future(config []byte, body string) []byte {
 	return append(slices.Clone(config), "---\napiVersion: v1alpha1\nkind: FutureConfig\n"+body+"\n"...)
 }
 
-func TestCompareErrorsContainNoSecrets(t *testing.T) {
-	plain := render(t, nil)
+func TestParseErrorsContainNoSecrets(t *testing.T) {
 	for _, bad := range []string{"machine:\n\ttoken: " + sesame, "- " + sesame, "version: v1alpha1\n---\nversion: " + sesame} {
-		_, err := Compare(plain, []byte(bad))
-		if err == nil || strings.Contains(err.Error(), sesame[:4]) || !strings.Contains(err.Error(), "running") {
-			t.Errorf("actual: %v", err)
-		}
-		_, err = Compare([]byte(bad), plain)
-		if err == nil || strings.Contains(err.Error(), sesame[:4]) || !strings.Contains(err.Error(), "desired") {
-			t.Errorf("desired: %v", err)
-		}
-		if _, err := Identify([]byte(bad)); err == nil || strings.Contains(err.Error(), sesame[:4]) {
-			t.Errorf("Identify: %v", err)
+		if _, err := Parse([]byte(bad)); err == nil || strings.Contains(err.Error(), sesame[:4]) {
+			t.Errorf("Parse: %v", err)
 		}
 	}
 }
@@ -182,17 +169,13 @@ func TestIdentify(t *testing.T) {
 		{"fields of another kind than they should be", []byte("machine: {type: [worker]}\ncluster: x\n"), Identity{}},
 	} {
 		t.Run(tc.reason, func(t *testing.T) {
-			got, err := Identify(tc.data)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if d := cmp.Diff(tc.want, got); d != "" {
+			if d := cmp.Diff(tc.want, parse(t, tc.data).Identity); d != "" {
 				t.Error(d)
 			}
 		})
 	}
 	for _, empty := range []string{"", "apiVersion: v1alpha1\nkind: HostnameConfig\nhostname: a\n"} {
-		if is, err := Identify([]byte(empty)); err == nil {
+		if is := parse(t, []byte(empty)); is.HasMain {
 			t.Errorf("%q is %v", empty, is)
 		}
 	}
@@ -209,7 +192,7 @@ func TestTristateString(t *testing.T) {
 func TestCompareRunningConfigWithDate(t *testing.T) {
 	desired := render(t, func(in *Input) { in.Patches = patches("machine: {pods: [{metadata: {name: placeholder}}]}") })
 	running := strings.Replace(string(desired), "placeholder", "2026-01-01", 1)
-	if got, err := Compare(desired, []byte(running)); err != nil || got.Equal {
-		t.Errorf("Compare(): equal is %t and the error is %v, want a difference", got.Equal, err)
+	if compare(t, desired, []byte(running)).Equal {
+		t.Error("the configurations are equal")
 	}
 }

@@ -71,16 +71,12 @@ func FindContract(in Input) (string, error) {
 	for minor := newest.Minor; minor >= 0; minor-- {
 		version := fmt.Sprintf("v%d.%d", newest.Major, minor)
 		in.Bundle = secrets.WithHistory(version, secrets.Endpoints()...)
-		rendered, err := Render(in)
+		rendered, err := Build(in)
 		if err != nil {
 			failed = err // The cluster cannot have been created with a version that does not support its spec.
 			continue
 		}
-		c, err := Compare(rendered, in.Running)
-		if err != nil {
-			return "", err
-		}
-		if found == "" || c.differences < least {
+		if c := Compare(rendered, in.Running); found == "" || c.differences < least {
 			found, least = version, c.differences
 		}
 	}

@@ -60,10 +60,11 @@ func (in *Input) Cost() Cost {
 		}
 		patched = min((patched+costOf(m))<<min(m.copies, maxCopies), maxCost) // Each copy can double the configuration.
 	}
-	// An encoded configuration has no aliases, and about one value per line.
-	running := costOf(meter{values: bytes.Count(in.Running, []byte("\n")), size: len(in.Running)})
-	if cost := max(patched, running); cost > freeCost {
-		return min(cost, maxCost)
+	if c := in.Running; c != nil { // An encoded configuration has no aliases, and about one value per line.
+		patched = max(patched, costOf(meter{values: bytes.Count(c.Bytes, []byte("\n")), size: len(c.Bytes)}))
+	}
+	if patched > freeCost {
+		return min(patched, maxCost)
 	}
 	return 0
 }

@@ -73,12 +73,12 @@ func TestDocumentsMatchSpec(t *testing.T) {
 
 // TestDocumentsAreRead: what one reads from a configuration does not depend on its form.
 func TestDocumentsAreRead(t *testing.T) {
-	running := render(t, inDocuments(func(in *Input) { in.KubernetesVersion = "v1.36.0" }))
-	if got, err := KubernetesVersions(running); err != nil || !cmp.Equal(got, []string{"v1.36.0"}) {
-		t.Errorf("it runs Kubernetes %q: %v", got, err)
+	running := parse(t, render(t, inDocuments(func(in *Input) { in.KubernetesVersion = "v1.36.0" })))
+	if got := running.KubernetesVersions(); !cmp.Equal(got, []string{"v1.36.0"}) {
+		t.Errorf("it runs Kubernetes %q", got)
 	}
-	if got, err := Identify(running); err != nil || got != (Identity{testBundle(t).ClusterID(), "cp-1", RoleControlPlane}) {
-		t.Errorf("it is %v: %v", got, err)
+	if got := running.Identity; got != (Identity{testBundle(t).ClusterID(), "cp-1", RoleControlPlane}) {
+		t.Errorf("it is %v", got)
 	}
 	kept := values(t, render(t, inDocuments(func(in *Input) { in.Running = running })))
 	for _, component := range []string{"KubeletConfig", "KubeAPIServerConfig", "KubeControllerManagerConfig", "KubeSchedulerConfig", "KubeProxyConfig"} {

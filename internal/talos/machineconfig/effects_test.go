@@ -105,10 +105,7 @@ func TestEffects(t *testing.T) {
 					}
 				})
 			}
-			c, err := Compare(with(tc.after), with(tc.before))
-			if err != nil {
-				t.Fatal(err)
-			}
+			c := compare(t, with(tc.after), with(tc.before))
 			field, _, _ := strings.Cut(strings.Join(c.Deferred, " "), " ")
 			if diff := cmp.Diff([]any{tc.reboot, tc.deferred, tc.deferred != ""}, []any{c.NeedsReboot, field, c.IsDeferred}); diff != "" {
 				t.Errorf("-want, +got:\n%s\n%s", diff, c.Explained())

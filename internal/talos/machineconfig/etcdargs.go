@@ -2,8 +2,10 @@ package machineconfig
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
 
@@ -68,4 +70,8 @@ func (in *Input) checkEtcdArgs(c coreconfig.Provider) error {
 		return err
 	}
 	return nil
+}
+
+func experimental[V any](args map[string]V) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(args)), func(a string) bool { return !strings.HasPrefix(a, "experimental-") })
 }

@@ -67,3 +67,13 @@ func cloneBundle(t *testing.T) *pki.Bundle {
 	}
 	return b.WithHistory("")
 }
+
+// parse returns nil for a machine without a configuration.
+func parse(t *testing.T, data []byte) *Config {
+	t.Helper()
+	c, err := Parse(data)
+	if err != nil && data != nil {
+		t.Fatal(err)
+	}
+	return c
+}

@@ -36,7 +36,7 @@ func TestFindContract(t *testing.T) {
 				t.Fatal(err)
 			}
 			in = contractInput(t, secrets)
-			in.Running = runs
+			in.Running = parse(t, runs)
 			found, err := FindContract(in)
 			if err != nil {
 				t.Fatal(err)
@@ -46,8 +46,8 @@ func TestFindContract(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if c, err := Compare(again, runs); err != nil || !c.Equal {
-				t.Errorf("a cluster that began with %s was taken for one of %s, and would change: %v\n%s", began, found, err, c.Diff)
+			if c := compare(t, again, runs); !c.Equal {
+				t.Errorf("a cluster that began with %s was taken for one of %s, and would change: \n%s", began, found, c.Diff)
 			}
 		})
 	}

@@ -2,8 +2,6 @@ package machineconfig
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 
 	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
@@ -16,20 +14,6 @@ type Identity struct {
 	Hostname string
 	// Role is controlplane or worker. In old clusters it can also be init.
 	Role string
-}
-
-// Identify reads the identity from a machine configuration of any Talos version. Errors never include configuration contents.
-func Identify(data []byte) (Identity, error) {
-	all, err := doctree.Parse(data)
-	if err != nil {
-		return Identity{}, fmt.Errorf("cannot read the machine configuration: %w", err)
-	}
-	m := doctree.Find(all, doctree.Main)
-	if m == nil {
-		return Identity{}, errors.New("cannot read the machine configuration: the v1alpha1 document with the machine and cluster " +
-			"sections is missing")
-	}
-	return identityOf(all, m), nil
 }
 
 func identityOf(all []doctree.Document, main map[string]any) Identity {

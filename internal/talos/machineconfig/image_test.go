@@ -15,7 +15,7 @@ func TestCmdlineOf(t *testing.T) {
 		"machine: {install: {grubUseUKICmdline: true}}":                       {},
 		"machine: {type: worker}":                                             {},
 	} {
-		if got := CmdlineOf([]byte(config)); got != want {
+		if got := parse(t, []byte(config)).Cmdline; got != want {
 			t.Errorf("CmdlineOf(%s) = %+v, want %+v", config, got, want)
 		}
 	}
@@ -27,7 +27,7 @@ func TestExperimentalEtcdArgs(t *testing.T) {
 		"cluster: {etcd: {extraArgs: {election-timeout: '5000'}}}":                                       {},
 		"machine: {type: worker}": {},
 	} {
-		if diff := cmp.Diff(want, append([]string{}, ExperimentalEtcdArgs([]byte(config))...)); diff != "" {
+		if diff := cmp.Diff(want, append([]string{}, parse(t, []byte(config)).ExperimentalEtcdArgs...)); diff != "" {
 			t.Errorf("ExperimentalEtcdArgs(%s): -want +got:\n%s", config, diff)
 		}
 	}

@@ -62,7 +62,7 @@ type Input struct {
 	// Running is the running configuration, or nil if the machine has none. Kubernetes is not downgraded from the running version, with one
 	// exception. Given is the Kubernetes version that the provider last sent to the machine; from that version, a downgrade within the same
 	// minor version is allowed.
-	Running []byte
+	Running *Config
 	Given   string
 }
 

@@ -30,7 +30,11 @@ func TestDigest(t *testing.T) {
 			continue
 		}
 		in := Input{Bundle: bundle}
-		set(reflect.ValueOf(&in).Elem().FieldByIndex(field.Index))
+		if field.Name == "Running" {
+			in.Running = parse(t, []byte("version: v1alpha1"))
+		} else {
+			set(reflect.ValueOf(&in).Elem().FieldByIndex(field.Index))
+		}
 		if digest(in) == none {
 			t.Errorf("%s is not part of the digest", field.Name)
 		}

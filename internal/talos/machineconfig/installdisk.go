@@ -2,8 +2,6 @@ package machineconfig
 
 import (
 	"fmt"
-
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 )
 
 // An InstallDisk is the way in which a configuration selects the disk that the installer overwrites.
@@ -22,13 +20,13 @@ func (d InstallDisk) String() string {
 	return d.Match
 }
 
-// InstallDiskOf returns the install disk of a rendered configuration. As in Talos, a selector takes precedence over a device path.
-func InstallDiskOf(config []byte) (InstallDisk, error) {
-	c, err := configloader.NewFromBytes(config)
+// InstallDisk returns the install disk of a rendered configuration. As in Talos, a selector takes precedence over a device path.
+func (c *Config) InstallDisk() (InstallDisk, error) {
+	typed, err := c.Typed()
 	if err != nil {
-		return InstallDisk{}, fmt.Errorf("cannot read the install disk of the machine configuration: %w", err)
+		return InstallDisk{}, err
 	}
-	if own := c.UnattendedInstallConfig(); own != nil {
+	if own := typed.UnattendedInstallConfig(); own != nil {
 		match := own.VolumeSelector().String()
 		for _, form := range []string{matchDevice, matchSymlink} {
 			var path string
@@ -38,14 +36,14 @@ func InstallDiskOf(config []byte) (InstallDisk, error) {
 		}
 		return InstallDisk{Match: match}, nil
 	}
-	selector, err := c.Machine().Install().DiskMatchExpression()
+	selector, err := typed.Machine().Install().DiskMatchExpression()
 	switch {
 	case err != nil:
 		return InstallDisk{}, fmt.Errorf("cannot read the install disk selector: %w", err)
 	case selector != nil:
 		return InstallDisk{Match: selector.String()}, nil
 	}
-	return diskAt(c.Machine().Install().Disk()), nil
+	return diskAt(typed.Machine().Install().Disk()), nil
 }
 
 // The expressions that select a disk by its device path, and by a link in /dev/disk.

@@ -2,11 +2,9 @@ package machineconfig
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
@@ -33,20 +31,15 @@ var components = []struct {
 	{doctree.Path{"cluster", "proxy", "image"}, k8s.KubeProxyConfig, constants.KubeProxyImage},
 }
 
-// KubernetesVersions returns the distinct Kubernetes versions in a configuration. There is more than one during an upgrade. Errors never
-// include configuration contents.
-func KubernetesVersions(data []byte) ([]string, error) {
-	images, err := imagesOf(data)
-	if err != nil {
-		return nil, err
-	}
+// KubernetesVersions returns the distinct Kubernetes versions. There is more than one during an upgrade.
+func (c *Config) KubernetesVersions() []string {
 	var all []string
-	for _, image := range images {
+	for _, image := range c.images {
 		if v := versionOf(image); v != "" && !slices.Contains(all, v) {
 			all = append(all, v)
 		}
 	}
-	return all, nil
+	return all
 }
 
 // checkVersionStep returns an error if the upgrade would skip a Kubernetes minor version, or if the running Talos version does not
@@ -55,17 +48,14 @@ func (in *Input) checkVersionStep() error {
 	if in.Running == nil {
 		return nil
 	}
-	runs, err := KubernetesVersions(in.Running)
-	if err != nil {
-		return err
-	}
+	runs := in.Running.KubernetesVersions()
 	newer := func(v string) bool { return compat.Newer(v, in.KubernetesVersion) }
 	older := func(v string) bool { return compat.Newer(in.KubernetesVersion, v) }
 	if slices.ContainsFunc(runs, newer) || !slices.ContainsFunc(runs, older) {
 		return nil
 	}
 	talos := []string{in.ContractVersion}
-	err = cmp.Or(compat.CheckStep(runs, in.KubernetesVersion), compat.CheckKubernetesOn(talos, in.KubernetesVersion))
+	err := cmp.Or(compat.CheckStep(runs, in.KubernetesVersion), compat.CheckKubernetesOn(talos, in.KubernetesVersion))
 	if err != nil {
 		return newFieldError("versions.kubernetes", in.KubernetesVersion, err.Error())
 	}
@@ -78,18 +68,14 @@ var apiClients = []int{0, 2, 3}
 
 // holdAPIClients keeps the apiClients on an older version until all API servers run the desired version. It does not do so if the
 // machine's Talos version would reject the older version.
-func (in *Input) holdAPIClients(documents []config.Document) error {
+func (in *Input) holdAPIClients(documents []config.Document) {
 	newest := in.KubeletVersion
 	if newest == "" && in.Running != nil {
-		images, err := imagesOf(in.Running)
-		if err != nil {
-			return err
-		}
-		newest = versionOf(images[0])
+		newest = in.Running.KubeletVersion()
 	}
 	isSupported := in.ContractVersion == "" || compat.CheckKubernetes(in.ContractVersion, newest) == nil
 	if !isSupported || !compat.Newer(in.KubernetesVersion, newest) {
-		return nil
+		return
 	}
 	images := imageFields(documents)
 	for _, i := range apiClients {
@@ -97,37 +83,17 @@ func (in *Input) holdAPIClients(documents []config.Document) error {
 			*image = strings.TrimSuffix(*image, in.KubernetesVersion) + newest
 		}
 	}
-	return nil
 }
 
-// APIServerVersion returns the API server version in a configuration. It returns an empty string for a worker, or if no version is set.
-func APIServerVersion(data []byte) string {
-	images, err := imagesOf(data)
-	if err != nil {
-		return "" // The caller has already parsed and compared this configuration.
-	}
-	return versionOf(images[1])
-}
+// APIServerVersion returns the API server version. It returns an empty string for a worker, or if no version is set.
+func (c *Config) APIServerVersion() string { return versionOf(c.images[1]) }
 
-// KubeletVersion returns the kubelet version in a configuration, or an empty string if no version is set.
-func KubeletVersion(data []byte) string {
-	images, err := imagesOf(data)
-	if err != nil {
-		return "" // The caller has already parsed and compared this configuration.
-	}
-	return versionOf(images[0])
-}
+// KubeletVersion returns the kubelet version, or an empty string if no version is set.
+func (c *Config) KubeletVersion() string { return versionOf(c.images[0]) }
 
 // NextImages returns the static pod and kubelet images of a desired configuration that a machine does not run yet.
-func NextImages(desired, running []byte) (pods, kubelet []string, err error) {
-	to, err := imagesOf(desired)
-	if err != nil {
-		return nil, nil, err
-	}
-	from, err := imagesOf(running)
-	if err != nil {
-		return nil, nil, err
-	}
+func NextImages(desired, running *Config) (pods, kubelet []string) {
+	to, from := desired.images, running.images
 	if to[0] != from[0] {
 		kubelet = to[:1]
 	}
@@ -136,61 +102,7 @@ func NextImages(desired, running []byte) (pods, kubelet []string, err error) {
 			pods = append(pods, to[i])
 		}
 	}
-	return pods, kubelet, nil
-}
-
-// ReplacesKubelet reports whether the desired configuration changes the kubelet's minor version. Kubernetes requires a drain before such
-// a change.
-func ReplacesKubelet(desired, running []byte) bool {
-	to, err := imagesOf(desired)
-	from, also := imagesOf(running)
-	return err == nil && also == nil && compat.Minor(versionOf(to[0])) != compat.Minor(versionOf(from[0]))
-}
-
-// maxCachedImages limits the number of configurations in imageCache. It allows two per machine in a large fleet.
-const maxCachedImages = 32768
-
-// imageCache holds the images of previously parsed configurations, keyed by configuration hash. Each reconcile of a machine queries the
-// same two configurations about six times, and parsing them would be most of its cost.
-var imageCache = struct {
-	sync.Mutex
-
-	images map[[sha256.Size]byte][]string
-}{images: map[[sha256.Size]byte][]string{}}
-
-// imagesOf returns the Kubernetes images in a configuration, in the order of components. An image that is not set is an empty string.
-func imagesOf(data []byte) ([]string, error) {
-	sum := sha256.Sum256(data)
-	imageCache.Lock()
-	images, ok := imageCache.images[sum]
-	imageCache.Unlock()
-	if ok {
-		return slices.Clone(images), nil
-	}
-	images, err := readImages(data)
-	if err != nil {
-		return nil, err
-	}
-	imageCache.Lock()
-	defer imageCache.Unlock()
-	if len(imageCache.images) >= maxCachedImages {
-		clear(imageCache.images)
-	}
-	imageCache.images[sum] = slices.Clone(images)
-	return images, nil
-}
-
-func readImages(data []byte) ([]string, error) {
-	all, err := doctree.Parse(data)
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the machine configuration: %w", err)
-	}
-	main := doctree.Find(all, doctree.Main)
-	images := make([]string, len(components))
-	for i, c := range components {
-		images[i] = cmp.Or(doctree.StringAt(main, c.main...), doctree.StringAt(doctree.Find(all, c.document), "image"))
-	}
-	return images, nil
+	return pods, kubelet
 }
 
 // versionOf returns the tag of an image without the -fat or -slim suffix of Talos kubelet images. It returns an empty string if there is
@@ -210,11 +122,7 @@ func (in *Input) keepNewerImages(c coreconfig.Provider) (coreconfig.Provider, er
 	if in.Running == nil {
 		return c, nil
 	}
-	running, err := imagesOf(in.Running)
-	if err != nil {
-		return nil, err
-	}
-	documents := c.Clone().Documents()
+	running, documents := in.Running.images, c.Clone().Documents()
 	for i, image := range imageFields(documents) {
 		runs := versionOf(running[i])
 		back := runs == in.Given && runs != in.KubernetesVersion && compat.Minor(runs) == compat.Minor(in.KubernetesVersion)

@@ -34,7 +34,7 @@ func TestKubernetesIsNeverDowngraded(t *testing.T) {
 		{"another flavour is no older version", render(t, nil), fat, "ghcr.io/siderolabs/kubelet:v1.35.4-fat", "registry.k8s.io/kube-apiserver:v1.35.4"},
 	} {
 		got := values(t, render(t, func(in *Input) {
-			in.Running = tc.running
+			in.Running = parse(t, tc.running)
 			if tc.change != nil {
 				tc.change(in)
 			}
@@ -59,16 +59,17 @@ func TestControllersWaitForAllAPIServers(t *testing.T) {
 		// An earlier release has upgraded them together with the API server.
 		"AlreadyUpgraded": {render(t, nil), before, after},
 	} {
-		images, err := imagesOf(render(t, func(in *Input) { in.Running, in.KubeletVersion, in.Given = tc.running, tc.allowed, after }))
-		if err != nil || versionOf(images[1]) != after || versionOf(images[2]) != tc.want || versionOf(images[3]) != tc.want {
-			t.Errorf("%s: images = %q, error = %v; want the controller manager and the scheduler at %s", name, images, err, tc.want)
+		running := parse(t, tc.running)
+		images := parse(t, render(t, func(in *Input) { in.Running, in.KubeletVersion, in.Given = running, tc.allowed, after })).images
+		if versionOf(images[1]) != after || versionOf(images[2]) != tc.want || versionOf(images[3]) != tc.want {
+			t.Errorf("%s: images = %q; want the controller manager and the scheduler at %s", name, images, tc.want)
 		}
 	}
 }
 
 func TestKubernetesUpgradesOneMinorAtATime(t *testing.T) {
 	running := render(t, func(in *Input) { in.KubernetesVersion = "v1.33.2" })
-	_, err := Render(testInput(t, func(in *Input) { in.Running = running }))
+	_, err := Render(testInput(t, func(in *Input) { in.Running = parse(t, running) }))
 	var fe *FieldError
 	if !errors.As(err, &fe) || fe.Field != "versions.kubernetes" || !strings.Contains(fe.Problem, "Set a 1.34 version next") {
 		t.Errorf("error = %v", err)
@@ -77,7 +78,7 @@ func TestKubernetesUpgradesOneMinorAtATime(t *testing.T) {
 
 // TestKubernetesWaitsForTalos: the machine would refuse it, with a text that does not say what to declare.
 func TestKubernetesWaitsForTalos(t *testing.T) {
-	running := render(t, nil)
+	running := parse(t, render(t, nil))
 	_, err := Render(testInput(t, func(in *Input) {
 		in.Running, in.ContractVersion, in.TalosVersion, in.KubernetesVersion = running, "v1.12.11", "v1.13.9", "v1.36.2"
 	}))
@@ -88,18 +89,15 @@ func TestKubernetesWaitsForTalos(t *testing.T) {
 }
 
 func TestKubernetesVersions(t *testing.T) {
-	got, err := KubernetesVersions([]byte(`
+	got := parse(t, []byte(`
 machine: {kubelet: {image: "ghcr.io/siderolabs/kubelet:v1.35.4-slim"}}
 cluster:
   apiServer: {image: "registry.example.org:5000/kube-apiserver"}
   controllerManager: {image: "registry.k8s.io/kube-controller-manager:v1.36.0@sha256:00"}
   scheduler: {image: "registry.k8s.io/kube-scheduler:v1.35.4"}
-`))
-	if diff := cmp.Diff([]string{"v1.35.4", "v1.36.0"}, got); diff != "" || err != nil {
-		t.Errorf("%v, -want +got:\n%s", err, diff)
-	}
-	if _, err := KubernetesVersions([]byte("a: [")); err == nil {
-		t.Error("what cannot be read has versions")
+`)).KubernetesVersions()
+	if diff := cmp.Diff([]string{"v1.35.4", "v1.36.0"}, got); diff != "" {
+		t.Errorf("-want +got:\n%s", diff)
 	}
 }
 
@@ -115,12 +113,12 @@ func TestPatchedImagesFollowTheVersion(t *testing.T) {
 		"CustomTag":    {mirror + ":v1.35.4-own", "v1.35.5", mirror + ":v1.35.4-own"},
 		"NewerVersion": {mirror + ":v1.35.6", "v1.35.5", mirror + ":v1.35.6"},
 	} {
-		images, err := imagesOf(render(t, func(in *Input) {
+		images := parse(t, render(t, func(in *Input) {
 			in.KubernetesVersion, in.KubeletVersion = "v1.35.5", tc.kubelets
 			in.Patches = patches("machine: {kubelet: {image: '" + tc.patched + "'}}")
-		}))
-		if err != nil || images[0] != tc.want {
-			t.Errorf("%s: images = %q, error = %v; want %q", name, images, err, tc.want)
+		})).images
+		if images[0] != tc.want {
+			t.Errorf("%s: images = %q; want %q", name, images, tc.want)
 		}
 	}
 }

@@ -203,8 +203,8 @@ func TestLargeDiffIsNotQuadratic(t *testing.T) {
 	running := render(t, func(*Input) {})
 	desired := render(t, func(in *Input) { in.Patches = patches(extraConfig(repeated("k#: secret-value-#,", 2000))) })
 	allocations := testing.AllocsPerRun(1, func() {
-		if c, err := Compare(desired, running); err != nil || c.differences != 2000 {
-			t.Errorf("got %d differences and %v", c.differences, err)
+		if c := compare(t, desired, running); c.differences != 2000 {
+			t.Errorf("got %d differences", c.differences)
 		}
 	})
 	if allocations > 2000*2000/2 {

@@ -8,19 +8,18 @@ import (
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/nethelpers"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
-// NetworkOf returns the links that a configuration names, in documents or in machine.network.interfaces.
-func NetworkOf(data []byte) (facts.Network, error) {
-	c, err := configloader.NewFromBytes(data)
+// Network returns the links that the configuration names, in documents or in machine.network.interfaces.
+func (c *Config) Network() (facts.Network, error) {
+	typed, err := c.Typed()
 	if err != nil {
-		return facts.Network{}, fmt.Errorf("cannot read the links of the machine configuration: %w", err)
+		return facts.Network{}, err
 	}
-	return networkOf(c), nil
+	return networkOf(typed), nil
 }
 
 func networkOf(c config.Config) facts.Network {

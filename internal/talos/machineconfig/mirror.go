@@ -49,11 +49,10 @@ func (in *Input) retagPatchedImages(generated, patched coreconfig.Provider) (cor
 	return retagged, nil
 }
 
-// UnpinnedImages returns the paths of the Kubernetes images that are official or not set in a configuration.
-func UnpinnedImages(config []byte) []doctree.Path {
+// UnpinnedImages returns the paths of the Kubernetes images that are official or not set.
+func (c *Config) UnpinnedImages() []doctree.Path {
 	var all []doctree.Path
-	images, _ := imagesOf(config) // The caller has already parsed this configuration.
-	for i, image := range images {
+	for i, image := range c.images {
 		if image == "" || isOfficialImage(i, image) {
 			all = append(all, append(doctree.Path{doctree.Main}, components[i].main...), doctree.Path{components[i].document, "image"})
 		}

@@ -36,7 +36,7 @@ func WithPlaceholders(b *pki.Bundle, config []byte) ([]byte, error) {
 			return out.Bytes(), err
 		}
 		if hideScalars(&document, own, false); err != nil || encoder.Encode(&document) != nil {
-			return nil, ErrUnreadable
+			return nil, errUnreadable
 		}
 	}
 }

@@ -219,14 +219,11 @@ func exposed(s string, secrets ...string) (found []string) {
 // wholeDiff is Compare's diff without its bounds.
 func wholeDiff(t *testing.T, desired, actual []byte) string {
 	t.Helper()
-	known := Normalize(&desired, &actual)
-	want, err := doctree.Parse(desired)
-	if err != nil {
-		t.Fatal(err)
-	}
-	have, err := doctree.Parse(actual)
-	if err != nil {
-		t.Fatal(err)
+	want, wantErr := parse(t, desired).Normal()
+	have, haveErr := parse(t, actual).Normal()
+	known := wantErr == nil && haveErr == nil
+	if !known {
+		want, have = parse(t, desired).raw(), parse(t, actual).raw()
 	}
 	d := diff{known: known, secrets: secretsIn(doctree.Merge(want), doctree.Merge(have))}
 	var lines []string

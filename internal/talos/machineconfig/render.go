@@ -51,6 +51,15 @@ func Render(in Input) ([]byte, error) {
 	return encode(patched)
 }
 
+// Build renders and parses the configuration of a machine.
+func Build(in Input) (*Config, error) {
+	data, err := Render(in)
+	if err != nil {
+		return nil, err
+	}
+	return Parse(data)
+}
+
 func encode(c coreconfig.Encoder) ([]byte, error) {
 	data, err := c.EncodeBytes(encoder.WithComments(encoder.CommentsDisabled))
 	if err != nil {
@@ -128,9 +137,7 @@ func (in *Input) complete(c coreconfig.Provider) (coreconfig.Provider, error) {
 			documents = append(documents, d)
 		}
 	}
-	if err := in.holdAPIClients(documents); err != nil {
-		return nil, err
-	}
+	in.holdAPIClients(documents)
 	whole, err := container.New(documents...)
 	if err != nil {
 		return nil, fmt.Errorf("cannot render the configuration of %q: %w", in.Hostname, err)

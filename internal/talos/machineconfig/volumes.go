@@ -28,15 +28,15 @@ var volumePrefixes = map[string]string{
 }
 
 // Volumes returns the format that a configuration specifies for each system volume, and for its user, raw and swap volumes.
-func Volumes(config []byte) (map[string]facts.VolumeSpec, error) {
-	all, err := doctree.Parse(config)
-	if (err != nil || MayHaveVolumes(config)) && Normalize(&config) { // Normalizing takes three times as long as parsing.
-		all, err = doctree.Parse(config)
+func (c *Config) Volumes() map[string]facts.VolumeSpec {
+	if !MayHaveVolumes(c.Bytes) {
+		return volumesOf(nil)
 	}
+	all, err := c.Normal()
 	if err != nil {
-		return nil, fmt.Errorf("cannot read the volumes of the machine configuration: %w", err)
+		all = c.raw()
 	}
-	return volumesOf(all), nil
+	return volumesOf(all)
 }
 
 // MayHaveVolumes reports whether a configuration may define or encrypt a volume. It does not parse the configuration.

@@ -30,14 +30,7 @@ func TestVolumeKeys(t *testing.T) {
 		"MovedToVolumes": {legacy, document(nodeID), 1, 1, Yes},
 	} {
 		t.Run(name, func(t *testing.T) {
-			have, err := Volumes(tc.running)
-			if err != nil {
-				t.Fatal(err)
-			}
-			want, err := Volumes(tc.desired)
-			if err != nil {
-				t.Fatal(err)
-			}
+			have, want := parse(t, tc.running).Volumes(), parse(t, tc.desired).Volumes()
 			shared := slices.DeleteFunc(have["STATE"].Keys, func(k facts.VolumeKey) bool { return !slices.Contains(want["STATE"].Keys, k) })
 			if len(shared) != tc.shared || len(want["STATE"].Keys) != tc.total || len(want["EPHEMERAL"].Keys) != 0 {
 				t.Errorf("%d shared keys and desired keys %v, want %d of %d for STATE only", len(shared), want, tc.shared, tc.total)
@@ -54,11 +47,11 @@ func TestInstallDiskOf(t *testing.T) {
 	for _, version := range []string{"v1.13.9", "v1.14.1"} {
 		for path, selector := range map[string]*DiskSelector{"/dev/sdb": nil, "/dev/disk/by-id/wwn-1": nil, "": {Size: ">= 100GB", Type: "ssd"}} {
 			var spec Input
-			disk, err := InstallDiskOf(render(t, func(in *Input) {
+			disk, err := parse(t, render(t, func(in *Input) {
 				in.Bundle, in.ContractVersion = in.Bundle.WithHistory(version), version
 				in.InstallDisk, in.InstallDiskSelector = path, selector
 				spec = *in
-			}))
+			})).InstallDisk()
 			if err != nil || disk.Path != path || !spec.SelectsDisk(disk) || spec.SelectsDisk(diskAt("/dev/sdz")) {
 				t.Errorf("%s, %q: %+v, %v", version, path, disk, err)
 			}

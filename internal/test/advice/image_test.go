@@ -10,7 +10,6 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 const (
@@ -346,7 +345,7 @@ func TestNewControlPlaneDoesNotStartUpgrade(t *testing.T) {
 	w.add("cp-2", "w-1")
 	for name, want := range map[string]string{"cp-2": talosVersion, "w-1": "v1.14.1"} {
 		w.await(name+" is configured", func(w *world) bool { return w.box(name).Active != nil })
-		if image := machineconfig.InstallImage(w.box(name).Active); !strings.HasSuffix(image, ":"+want) {
+		if image := w.box(name).Parsed().InstallImage; !strings.HasSuffix(image, ":"+want) {
 			t.Errorf("%s installs %s, want Talos %s", name, image, want)
 		}
 	}
@@ -362,7 +361,7 @@ func TestBootMediumOfWipedPeersIsNotInstalled(t *testing.T) {
 	w.talos("v1.14.1")
 	w.rejoinAsAsked("cp-1")
 	w.await("cp-1 is configured", func(w *world) bool { return w.box("cp-1").Active != nil })
-	if image := machineconfig.InstallImage(w.box("cp-1").Active); !strings.HasSuffix(image, ":v1.14.1") {
+	if image := w.box("cp-1").Parsed().InstallImage; !strings.HasSuffix(image, ":v1.14.1") {
 		t.Errorf("cp-1 installs %s, want the desired version", image)
 	}
 }

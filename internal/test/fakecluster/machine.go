@@ -121,9 +121,18 @@ type Machine struct {
 func (m *Machine) identify() machineconfig.Identity {
 	if m.cluster.isDetailed() && !bytes.Equal(m.identified, m.Active) {
 		m.identified = m.Active
-		m.identity, _ = machineconfig.Identify(m.Active) // An unconfigured machine has no identity.
+		m.identity = m.Parsed().Identity
 	}
 	return m.identity
+}
+
+// Parsed returns the active configuration. It has no values if the machine is not configured.
+func (m *Machine) Parsed() *machineconfig.Config {
+	c, err := machineconfig.Parse(m.Active)
+	if err != nil {
+		c, _ = machineconfig.Parse(nil)
+	}
+	return c
 }
 
 // IsControlPlane reports whether the machine has the control plane role.

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/configdiff"
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 
 	"github.com/maesh/provider-ichor/internal/talos/doctree"
@@ -45,17 +44,17 @@ var unpatchable = []doctree.Path{
 // express; Compare reports those differences.
 func To(in machineconfig.Input) (Adaptation, error) {
 	in.Patches = nil
-	rendered, err := machineconfig.Render(in)
+	rendered, err := machineconfig.Build(in)
 	if err != nil {
 		return Adaptation{}, err
 	}
-	from, err := configloader.NewFromBytes(rendered)
+	from, err := rendered.Typed()
 	if err != nil {
-		return Adaptation{}, machineconfig.ErrUnreadable
+		return Adaptation{}, err
 	}
-	to, err := configloader.NewFromBytes(in.Running)
+	to, err := in.Running.Typed()
 	if err != nil {
-		return Adaptation{}, machineconfig.ErrUnreadable
+		return Adaptation{}, err
 	}
 	stages, err := configdiff.Patch(from, to)
 	if err != nil {
@@ -105,16 +104,16 @@ func unpatchablePaths(in *machineconfig.Input) []doctree.Path {
 	if in.Role == machineconfig.RoleControlPlane {
 		all = append(all, doctree.Path{doctree.Main, "cluster", "controlPlane", "endpoint"}, doctree.Path{"KubeClusterConfig", "endpoint"})
 	}
-	return append(all, machineconfig.UnpinnedImages(in.Running)...)
+	return append(all, in.Running.UnpinnedImages()...)
 }
 
 // renderWith renders the configuration with the patches of an adaptation.
-func renderWith(in *machineconfig.Input, a Adaptation) ([]byte, error) {
+func renderWith(in *machineconfig.Input, a Adaptation) (*machineconfig.Config, error) {
 	try := *in
 	for _, p := range a.Patches() {
 		try.Patches = append(try.Patches, machineconfig.Patch{Name: "patch", Data: p.Data})
 	}
-	return machineconfig.Render(try)
+	return machineconfig.Build(try)
 }
 
 // dropRejected removes the sections of an adaptation that Talos or the provider would reject in a patch.

@@ -14,7 +14,7 @@ import (
 // adopted is what would be declared for a machine that runs this configuration, of which nothing else is known.
 func adopted(t *testing.T, running []byte, talos string) machineconfig.Input {
 	t.Helper()
-	in, err := ReadBack(running)
+	in, err := ReadBack(parse(t, running))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,12 +87,12 @@ func TestTo(t *testing.T) {
 					t.Errorf("a secret is in a patch for everybody:\n%s", p.Data)
 				}
 			}
-			declared, err := machineconfig.Render(in)
+			declared, err := machineconfig.Build(in)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if c, err := machineconfig.Compare(declared, running); err != nil || !c.Equal {
-				t.Errorf("it would change, error %v:\n%s", err, c.Diff)
+			if c := machineconfig.Compare(declared, parse(t, running)); !c.Equal {
+				t.Errorf("it would change:\n%s", c.Diff)
 			}
 		})
 	}

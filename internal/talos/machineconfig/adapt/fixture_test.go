@@ -57,3 +57,12 @@ func patches(all ...string) []machineconfig.Patch {
 	}
 	return ps
 }
+
+func parse(t *testing.T, data []byte) *machineconfig.Config {
+	t.Helper()
+	c, err := machineconfig.Parse(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}

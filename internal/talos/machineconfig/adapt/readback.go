@@ -2,11 +2,9 @@ package adapt
 
 import (
 	"cmp"
-	"fmt"
 	"net/netip"
 	"regexp"
 
-	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 
 	"github.com/maesh/provider-ichor/internal/talos/doctree"
@@ -15,18 +13,16 @@ import (
 
 // ReadBack is the inverse of Render: it returns the Input that reproduces as much of a configuration as possible. The result has no
 // secrets, no patches and no Talos version, which a configuration does not record. To computes the remaining differences.
-func ReadBack(config []byte) (machineconfig.Input, error) {
-	c, err := configloader.NewFromBytes(config)
+func ReadBack(config *machineconfig.Config) (machineconfig.Input, error) {
+	c, err := config.Typed()
 	if err != nil {
-		return machineconfig.Input{}, machineconfig.ErrUnreadable
+		return machineconfig.Input{}, err
 	}
-	all, err := doctree.Parse(config)
-	if err != nil {
-		return machineconfig.Input{}, fmt.Errorf("cannot read the machine configuration: %w", err)
+	all, err := doctree.Parse(config.Bytes)
+	main, is := doctree.Find(all, doctree.Main), config.Identity
+	in := machineconfig.Input{
+		Role: is.Role, Hostname: is.Hostname, OmitsHostname: is.Hostname == "", Endpoint: machineconfig.EndpointOf(c), Running: config,
 	}
-	main := doctree.Find(all, doctree.Main)
-	is, _ := machineconfig.Identify(config)
-	in := machineconfig.Input{Role: is.Role, Hostname: is.Hostname, OmitsHostname: is.Hostname == "", Endpoint: machineconfig.EndpointOf(c), Running: config}
 	if in.Role != machineconfig.RoleWorker {
 		in.Role = machineconfig.RoleControlPlane // Very old clusters have one machine of type init.
 	}
@@ -46,7 +42,7 @@ func ReadBack(config []byte) (machineconfig.Input, error) {
 		in.Network.CNI = "none"
 	}
 	readInstallation(&in, all, main)
-	return in, nil
+	return in, err
 }
 
 func prefixStrings(prefixes []netip.Prefix) []string {
@@ -63,7 +59,7 @@ var diskPath = regexp.MustCompile(`^(?:disk\.dev_path == "([^"]+)"|"([^"]+)" in 
 // readInstallation reads the installer image and, if the configuration specifies one, the install disk.
 func readInstallation(in *machineconfig.Input, all []doctree.Document, main map[string]any) {
 	own := doctree.Find(all, runtime.UnattendedInstallConfigKind)
-	in.InstallImage = machineconfig.InstallImage(in.Running)
+	in.InstallImage = in.Running.InstallImage
 	in.InstallDisk = doctree.StringAt(main, "machine", "install", "disk")
 	if at := diskPath.FindStringSubmatch(doctree.StringAt(own, "provisioning", "diskSelector", "match")); at != nil {
 		in.InstallDisk = cmp.Or(at[1], at[2])

@@ -13,13 +13,12 @@ const maxRepairs = 64
 
 // repair removes differences that remain after an adaptation. The Talos diff assumes that every map is merged. For each remaining
 // difference, repair sets the smallest enclosing map that helps to its complete running value.
-func repair(in *machineconfig.Input, a Adaptation, unpatched []byte) Adaptation {
-	running := in.Running
-	if !machineconfig.Normalize(&running, &unpatched) {
+func repair(in *machineconfig.Input, a Adaptation, unpatched *machineconfig.Config) Adaptation {
+	want, wantErr := in.Running.Normal()
+	base, baseErr := unpatched.Normal()
+	if wantErr != nil || baseErr != nil {
 		return a
 	}
-	want, _ := doctree.Parse(running) // Both were just encoded.
-	base, _ := doctree.Parse(unpatched)
 	left, valid := differencesWith(in, a, want)
 	for skipped, tries := 0, 0; valid && skipped < len(left) && tries < maxRepairs; tries++ {
 		skipped++
@@ -36,10 +35,10 @@ func repair(in *machineconfig.Input, a Adaptation, unpatched []byte) Adaptation 
 // differencesWith returns the patchable paths at which an adaptation does not produce the wanted documents, and whether it renders.
 func differencesWith(in *machineconfig.Input, a Adaptation, want []doctree.Document) ([]doctree.Path, bool) {
 	rendered, err := renderWith(in, a)
-	if err != nil || !machineconfig.Normalize(&rendered) {
+	if err != nil {
 		return nil, false
 	}
-	have, _ := doctree.Parse(rendered) // It was just encoded.
+	have, err := rendered.Normal()
 	var all []doctree.Path
 	fixed := unpatchablePaths(in)
 	doctree.WalkDifferences(doctree.Merge(have), doctree.Merge(want), nil, func(at doctree.Path, _, _ any) {
@@ -47,7 +46,7 @@ func differencesWith(in *machineconfig.Input, a Adaptation, want []doctree.Docum
 			all = append(all, at)
 		}
 	})
-	return all, true
+	return all, err == nil
 }
 
 // replacements returns the adaptations that set a value around a path as a whole, from the innermost value outward. For each value, one
