@@ -14,7 +14,12 @@ import (
 )
 
 // Describe returns the input of the validation rules for a configuration. in has the patches of the machine.
-func Describe(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, in machineconfig.Input, config *machineconfig.Config) (rules.Machine, error) {
+func Describe(
+	c *v1alpha1.TalosCluster,
+	m *v1alpha1.TalosMachine,
+	in machineconfig.Input,
+	config *machineconfig.Config,
+) (rules.Machine, error) {
 	settings, err := config.Settings()
 	d := rules.Machine{
 		Settings: settings, Name: m.GetName(), IsWorker: m.Spec.ForProvider.Role == v1alpha1.RoleWorker, Address: addressOf(m),

@@ -23,10 +23,23 @@ import (
 var sameFacts = cmp.Options{
 	cmpopts.EquateEmpty(),
 	cmp.AllowUnexported(
-		facts.Known[int]{}, facts.Known[int64]{}, facts.Known[facts.Live]{}, facts.Known[facts.Node]{}, facts.Known[string]{}, facts.Known[bool]{},
-		facts.Known[facts.MemberID]{}, facts.Known[[]facts.Member]{}, facts.Known[[]facts.Alarm]{},
-		facts.Known[talos.EtcdStatus]{}, facts.Known[talos.Config]{}, facts.Known[talos.Image]{}, facts.Known[[]string]{},
-		facts.Known[[]facts.Volume]{}, facts.Known[Disks]{}, facts.Known[[]talos.Link]{}, facts.Known[[]facts.LocalVolume]{},
+		facts.Known[int]{},
+		facts.Known[int64]{},
+		facts.Known[facts.Live]{},
+		facts.Known[facts.Node]{},
+		facts.Known[string]{},
+		facts.Known[bool]{},
+		facts.Known[facts.MemberID]{},
+		facts.Known[[]facts.Member]{},
+		facts.Known[[]facts.Alarm]{},
+		facts.Known[talos.EtcdStatus]{},
+		facts.Known[talos.Config]{},
+		facts.Known[talos.Image]{},
+		facts.Known[[]string]{},
+		facts.Known[[]facts.Volume]{},
+		facts.Known[Disks]{},
+		facts.Known[[]talos.Link]{},
+		facts.Known[[]facts.LocalVolume]{},
 	),
 }
 

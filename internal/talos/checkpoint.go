@@ -38,7 +38,10 @@ func (c *Client) Checkpoint(ctx context.Context) (n int64, err error) {
 // SetCheckpoint stores a number on the system disk. Nothing on the machine reads it.
 func (c *Client) SetCheckpoint(ctx context.Context, n int64) error {
 	return c.write(ctx, "write the checkpoint", func(ctx context.Context, at *conn) error {
-		_, err := at.machine.MetaWrite(ctx, &machineapi.MetaWriteRequest{Key: checkpointKey, Value: strconv.AppendInt([]byte(checkpointPrefix), n, 10)})
+		_, err := at.machine.MetaWrite(
+			ctx,
+			&machineapi.MetaWriteRequest{Key: checkpointKey, Value: strconv.AppendInt([]byte(checkpointPrefix), n, 10)},
+		)
 		return err
 	})
 }

@@ -66,11 +66,14 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 
 func reconcilerOptions(mgr ctrl.Manager, o wiring.Options, name string, c *connector, record event.Recorder) []managed.ReconcilerOption {
 	f := &finalizer{parts: c.parts, api: resource.NewAPIFinalizer(mgr.GetClient(), v1alpha1.FinalizerMachine), connector: c}
-	return append(wiring.ManagedOptions(o, name, record, c.reader),
+	return append(
+		wiring.ManagedOptions(o, name, record, c.reader),
 		managed.WithTypedExternalConnector[*v1alpha1.TalosMachine](c),
 		managed.WithFinalizer(f),
 		managed.WithReferenceResolver(resolveOnce(mgr.GetClient())),
-		managed.WithInitializers(&initializer{kube: mgr.GetClient(), migrator: wiring.NewMigrator(mgr.GetClient(), c.reader, c.marker.clock, c.hints)}),
+		managed.WithInitializers(
+			&initializer{kube: mgr.GetClient(), migrator: wiring.NewMigrator(mgr.GetClient(), c.reader, c.marker.clock, c.hints)},
+		),
 		managed.WithPollIntervalHook(c.watches.Machines.PollInterval),
 	)
 }

@@ -66,11 +66,15 @@ var gates = []gate{
 		message: "%[2]s is paused, so no new disruption starts. Remove its crossplane.io/paused annotation",
 	},
 	{
-		stops: ChangeInService, reason: reasons.OutsideWindow, cause: func(p facts.RolloutPolicy) string { return p.WindowClosed },
+		stops:   ChangeInService,
+		reason:  reasons.OutsideWindow,
+		cause:   func(p facts.RolloutPolicy) string { return p.WindowClosed },
 		message: "Changes start only within spec.forProvider.rollout.windows of TalosCluster %[1]s. %[2]s. Resumes automatically when a window opens",
 	},
 	{
-		stops: ChangeInService, reason: reasons.CheckUnmet, cause: func(p facts.RolloutPolicy) string { return p.UnmetCheck },
+		stops:   ChangeInService,
+		reason:  reasons.CheckUnmet,
+		cause:   func(p facts.RolloutPolicy) string { return p.UnmetCheck },
 		message: "Changes start only when spec.forProvider.rollout.checks of TalosCluster %[1]s pass: %[2]s. Resumes automatically when the checks pass",
 	},
 	{
@@ -79,7 +83,9 @@ var gates = []gate{
 			"automatically when the check passes. To proceed without it, remove the check",
 	},
 	{
-		stops: ChangeInService | DisruptionInService, reason: reasons.CheckUnmet, cause: func(p facts.RolloutPolicy) string { return p.CheckpointUnknown },
+		stops:   ChangeInService | DisruptionInService,
+		reason:  reasons.CheckUnmet,
+		cause:   func(p facts.RolloutPolicy) string { return p.CheckpointUnknown },
 		message: "The resources of TalosCluster %[1]s may be outdated: %[2]s. Resumes automatically when a control plane is reachable",
 	},
 	{stops: VersionChange, reason: reasons.CheckUnmet, cause: func(p facts.RolloutPolicy) string { return p.Blocked }, message: preflight},

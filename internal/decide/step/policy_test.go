@@ -13,12 +13,12 @@ func TestEnforcePolicy(t *testing.T) {
 	const cluster = "prod %s\ncp-1 voter leader %s\ncp-2 voter %s\ncp-3 voter %s"
 	for name, tc := range map[string]struct {
 		cluster, target, peer1, peer2 string
-		step                 step.Step
-		access               facts.Access
-		want                 fixture.Result
+		step                          step.Step
+		access                        facts.Access
+		want                          fixture.Result
 	}{
 		"Managed":              {step: step.Reboot, want: "act Reboot id-cp-1"},
-		"Outdated": {cluster: "outdated=7", step: step.Reset, want: "wait RolloutStopped"},
+		"Outdated":             {cluster: "outdated=7", step: step.Reset, want: "wait RolloutStopped"},
 		"Paused":               {target: "paused", step: step.Reboot, want: "refuse MachineReadOnly"},
 		"ObserveOnly":          {target: "observed", step: step.Cordon, want: "refuse MachineReadOnly"},
 		"OwnCordonIsUndone":    {target: "paused", step: step.Uncordon, want: "act Uncordon id-cp-1"},

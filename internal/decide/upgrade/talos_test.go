@@ -42,7 +42,11 @@ func TestPlan(t *testing.T) {
 	}
 	otherSchematic := func(desired string) func(*planInput) {
 		return func(in *planInput) {
-			in.config.Last = configure.Last{Phase: phase.Installed, Change: "factory.example.org/installer/" + strings.Repeat("a", 64) + ":" + current, Talos: current}
+			in.config.Last = configure.Last{
+				Phase:  phase.Installed,
+				Change: "factory.example.org/installer/" + strings.Repeat("a", 64) + ":" + current,
+				Talos:  current,
+			}
 			in.talos.Desired, in.talos.DesiredSchematic, in.last = current, desired, Installation{Phase: phase.Installed, BootID: "boot"}
 		}
 	}

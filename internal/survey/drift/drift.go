@@ -298,7 +298,8 @@ func (c *comparison) setDifference(active machineconfig.Comparison, desired, run
 		config.NeedsReboot = facts.Of(active.NeedsReboot == machineconfig.Yes)
 	}
 	// Kubernetes requires a drain before the kubelet gets another minor version.
-	config.Drain = !active.Equal && (!upgrade.SameMinor(desired.KubeletVersion(), running.KubeletVersion()) || c.replacesNode(desired, running))
+	config.Drain = !active.Equal &&
+		(!upgrade.SameMinor(desired.KubeletVersion(), running.KubeletVersion()) || c.replacesNode(desired, running))
 	config.Irreversible = !upgrade.SameMinor(running.APIServerVersion(), desired.APIServerVersion())
 }
 

@@ -36,7 +36,15 @@ func (c *comparison) readVolumes(ctx context.Context) error {
 		return nil // An unknown fact blocks the change, and the condition reports the cause.
 	}
 	running, desired := c.running.Volumes(), c.desired.Volumes()
-	config.Volumes, c.result.Keys = existingVolumes(statuses, running, desired, c.Live.Stage == "running"), machineconfig.KeysName(c.Access.Bundle(), running)
+	config.Volumes, c.result.Keys = existingVolumes(
+		statuses,
+		running,
+		desired,
+		c.Live.Stage == "running",
+	), machineconfig.KeysName(
+		c.Access.Bundle(),
+		running,
+	)
 	if config.Keys = (configure.Keys{Unmodified: c.actual.Unmodified, Changed: record.Changed}); record.Keys == c.result.Keys {
 		if config.Keys.ActiveIn = record.BootID; c.Clock.Since(record.EnrolledAt.Time) < keyTestValidity {
 			config.Keys.EnrolledIn = record.EnrolledIn

@@ -57,7 +57,12 @@ func Compare(desired, actual *Config) Comparison {
 	if !known {
 		want, have = desired.raw(), actual.raw()
 	}
-	d := diff{known: known, secrets: secretsIn(doctree.Merge(want), doctree.Merge(have)), digest: sha256.New(), effects: newEffects(have, want)}
+	d := diff{
+		known:   known,
+		secrets: secretsIn(doctree.Merge(want), doctree.Merge(have)),
+		digest:  sha256.New(),
+		effects: newEffects(have, want),
+	}
 	doctree.WalkDifferences(doctree.Merge(have), doctree.Merge(want), nil, d.add)
 	return Comparison{
 		Equal:       d.count == 0,

@@ -227,7 +227,12 @@ func wholeDiff(t *testing.T, desired, actual []byte) string {
 	}
 	d := diff{known: known, secrets: secretsIn(doctree.Merge(want), doctree.Merge(have))}
 	var lines []string
-	doctree.WalkDifferences(doctree.Merge(have), doctree.Merge(want), nil, func(at doctree.Path, a, b any) { lines = append(lines, d.line(at, a, b)) })
+	doctree.WalkDifferences(
+		doctree.Merge(have),
+		doctree.Merge(want),
+		nil,
+		func(at doctree.Path, a, b any) { lines = append(lines, d.line(at, a, b)) },
+	)
 	return strings.Join(lines, "\n")
 }
 

@@ -78,7 +78,10 @@ func keysOf(encryption map[string]any) []facts.VolumeKey {
 		key, _ := item.(map[string]any)
 		k := facts.VolumeKey{
 			LockedToState: key["lockToState"] == true,
-			Digest:        fmt.Sprintf("%x", sha256.Sum256([]byte(doctree.StringAt(key, "static", "passphrase")+doctree.StringAt(key, "kms", "endpoint")))),
+			Digest: fmt.Sprintf(
+				"%x",
+				sha256.Sum256([]byte(doctree.StringAt(key, "static", "passphrase")+doctree.StringAt(key, "kms", "endpoint"))),
+			),
 		}
 		k.Slot, _ = strconv.Atoi(fmt.Sprint(key["slot"])) // The default is slot 0.
 		for _, name := range []string{"static", "nodeID", "kms", "tpm"} {

@@ -144,7 +144,9 @@ var outdatedStories = []story{
 					acceptCheckpoint(w, "")
 					w.expectUntouched("w-1")
 				},
-				ends: func(w *world) bool { return runsEnv("new")(w) && !strings.Contains(ofCluster(v1alpha1.TypeRolledOut)(w), "stopped") },
+				ends: func(w *world) bool {
+					return runsEnv("new")(w) && !strings.Contains(ofCluster(v1alpha1.TypeRolledOut)(w), "stopped")
+				},
 			},
 		},
 	},
@@ -164,13 +166,17 @@ var outdatedStories = []story{
 		}}},
 	},
 	{
-		name: "CheckpointUnknown", told: configOf(poolWorker), ends: runsEnv("new"),
+		name: "CheckpointUnknown",
+		told: configOf(poolWorker),
+		ends: runsEnv("new"),
 		begin: func(w *world) {
 			composing(1, unchanged, "cp-1")(w)
 			setWorkerEnv("old")(w)
 			w.box("cp-1").Denies = "Checkpoint"
 			w.topology.Spec.Pools[0].ConfigPatches = []v1alpha1.ConfigPatch{{Inline: "machine: {env: {A: new}}"}}
 		},
-		ways: []follow{{words: "Resumes automatically when a control plane is reachable", do: func(w *world, _ string) { w.box("cp-1").Denies = "" }}},
+		ways: []follow{
+			{words: "Resumes automatically when a control plane is reachable", do: func(w *world, _ string) { w.box("cp-1").Denies = "" }},
+		},
 	},
 }

@@ -30,7 +30,11 @@ func ReadBack(config *machineconfig.Config) (machineconfig.Input, error) {
 		in.ClusterName = k.ClusterName()
 	}
 	if n := c.K8sNetworkConfig(); n != nil {
-		in.Network = machineconfig.Network{PodCIDRs: prefixStrings(n.PodCIDRs()), ServiceCIDRs: prefixStrings(n.ServiceCIDRs()), DNSDomain: n.DNSDomain()}
+		in.Network = machineconfig.Network{
+			PodCIDRs:     prefixStrings(n.PodCIDRs()),
+			ServiceCIDRs: prefixStrings(n.ServiceCIDRs()),
+			DNSDomain:    n.DNSDomain(),
+		}
 	}
 	if m := c.Machine(); m != nil {
 		in.CertSANs = m.Security().CertSANs()
@@ -66,8 +70,15 @@ func readInstallation(in *machineconfig.Input, all []doctree.Document, main map[
 	}
 	if s, ok := doctree.MapAt(main, "machine", "install", "diskSelector"); ok {
 		selector := machineconfig.DiskSelector{
-			Size: doctree.StringAt(s, "size"), Model: doctree.StringAt(s, "model"), Serial: doctree.StringAt(s, "serial"), WWID: doctree.StringAt(s, "wwid"),
-			BusPath: doctree.StringAt(s, "busPath"), Type: doctree.StringAt(s, "type"),
+			Size: doctree.StringAt(
+				s,
+				"size",
+			),
+			Model:   doctree.StringAt(s, "model"),
+			Serial:  doctree.StringAt(s, "serial"),
+			WWID:    doctree.StringAt(s, "wwid"),
+			BusPath: doctree.StringAt(s, "busPath"),
+			Type:    doctree.StringAt(s, "type"),
 		}
 		if selector != (machineconfig.DiskSelector{}) {
 			in.InstallDisk, in.InstallDiskSelector = "", &selector
