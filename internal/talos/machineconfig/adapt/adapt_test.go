@@ -22,7 +22,7 @@ func adopted(t *testing.T, running []byte, talos string) machineconfig.Input {
 	return in
 }
 
-// oldForm and newForm are patches of people, for clusters that began before Talos 1.14 and for others.
+// oldForm and newForm are patches of users, for clusters that began before Talos 1.14 and for others.
 var (
 	oldForm = []string{`
 machine:
@@ -54,7 +54,7 @@ taints: {$patch: delete}
 `, oldForm[1]}
 )
 
-// TestTo reads back what machines run that people have patched, and wants patches with which they would keep all of it.
+// TestTo checks that the generated patches preserve a patched configuration.
 func TestTo(t *testing.T) {
 	for _, tc := range []struct {
 		talos, role string
@@ -79,12 +79,12 @@ func TestTo(t *testing.T) {
 				t.Fatal(err)
 			}
 			if tc.patches == nil && len(a.Patches()) > 0 {
-				t.Errorf("there are patches for what is declared: %s", a.Patches()[0].Data)
+				t.Errorf("an unpatched configuration has patches: %s", a.Patches()[0].Data)
 			}
 			for _, p := range a.Patches() {
 				in.Patches = append(in.Patches, machineconfig.Patch{Name: "patch", Data: p.Data})
 				if !p.Secret && strings.Contains(string(p.Data), "hunter2") {
-					t.Errorf("a secret is in a patch for everybody:\n%s", p.Data)
+					t.Errorf("a secret is in a public patch:\n%s", p.Data)
 				}
 			}
 			declared, err := machineconfig.Build(in)
