@@ -33,11 +33,9 @@
 //	                of a resignation, and the lease of a lost holder             the election continues without quorum
 //	versions        1.13; 1.12's maintenance server and missing services;        the services that are new in 1.14
 //	                1.14's configurations, and the upgrade to it
-//	usage           processes, containers, memory, sockets, mounts and files     constant numbers from a table of programs; pods that
-//	                are consistent with each other and with the services         Kubernetes schedules have no containers
 //	encryption      STATE and EPHEMERAL keep their format and keys; a boot       no data is encrypted; that boot fails instead of hanging
 //	                with a configuration that does not match cannot open them
-//	user volumes, extensions, KubeSpan, SideroLink: not simulated; their calls return Unimplemented
+//	user volumes, extensions, KubeSpan, SideroLink, logs, resource usage: not simulated; their calls return Unimplemented
 //
 // TestContract compares the simulator with a recording of real Talos 1.13. TALOSCTL.md lists the support for each talosctl command, and a
 // test checks that list against the real program.

@@ -127,7 +127,7 @@ func (k *kubelet) due() (k8s.KubeletSpecSpec, bool) {
 	spec, err := k.s.kubeletSpec(cfg, nodename)
 	if err != nil {
 		if fresh {
-			k.s.consolef("controller failed: k8s.KubeletSpecController: %v", err)
+			k.s.log.Info("cannot build the kubelet spec", "error", err)
 		}
 		return k.spec, asked && k.started
 	}
@@ -169,9 +169,8 @@ func (k *kubelet) run(ctx context.Context, spec k8s.KubeletSpecSpec) {
 		}
 		return
 	}
-	if flag := unknownFlag(kubeletID, spec.Image, spec.Args); flag != "" {
+	if unknownFlag(kubeletID, spec.Image, spec.Args) != "" {
 		// It runs for a moment every five seconds, which is too short for anybody to see.
-		k.s.journal.write(kubeletID, `"command failed" err="failed to parse kubelet flag: unknown flag: --`+flag+`"`)
 		services.set(kubeletID, svcWaiting,
 			`Error running Containerd(kubelet), going to restart forever: task "kubelet" failed: exit code 1`)
 		k.s.m.notify()

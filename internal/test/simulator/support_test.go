@@ -3,72 +3,16 @@ package simulator
 import (
 	"bytes"
 	"context"
-	"io"
 	"testing"
 
-	"github.com/cosi-project/runtime/pkg/resource"
-	"github.com/cosi-project/runtime/pkg/resource/meta"
 	"github.com/cosi-project/runtime/pkg/safe"
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/client"
 	machinetype "github.com/siderolabs/talos/pkg/machinery/config/machine"
-	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/secrets"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/protobuf/types/known/emptypb"
 )
-
-// TestSupportBundle asks for all that `talosctl support` collects of a machine, through another one as it does.
-func TestSupportBundle(t *testing.T) {
-	f := newFakeEtcdFleet(t)
-	c := newTestCluster(t, endpointOf(f))
-	via, m := bootstrapped(t, f, c, "cp"), configured(t, f, c, "w", machinetype.TypeWorker)
-	cl, ctx := c.client(t, via), client.WithNode(testContext(t), m.Address().String())
-
-	definitions, err := safe.StateListAll[*meta.ResourceDefinition](ctx, cl.COSI)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for rd := range definitions.All() {
-		spec := rd.TypedSpec()
-		if _, err := cl.COSI.List(ctx, resource.NewMetadata(spec.DefaultNamespace, spec.Type, "", resource.VersionUndefined)); err != nil {
-			t.Errorf("cannot list %s in %s: %v", spec.Type, spec.DefaultNamespace, err)
-		}
-	}
-	if definitions.Len() < 100 {
-		t.Errorf("only %d types are known", definitions.Len())
-	}
-
-	services, err := cl.ServiceList(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	logs := []string{"controller-runtime", "dns-resolve-cache"}
-	for _, s := range services.GetMessages()[0].GetServices() {
-		logs = append(logs, s.GetId())
-	}
-	for _, id := range logs {
-		stream, err := cl.Logs(ctx, constants.SystemContainerdNamespace, common.ContainerDriver_CONTAINERD, id, false, -1)
-		received(t, stream, err, func(*common.Data) string { return "" })
-	}
-	io, err := cl.MachineClient.DiskStats(ctx, &emptypb.Empty{})
-	if err != nil || io.GetMessages()[0].GetDevices()[0].GetName() != "sda" {
-		t.Errorf("disks: %v, error %v", io, err)
-	}
-	checkRead(t, cl, ctx, "/proc/bus/pci/devices")
-}
-
-func checkRead(t *testing.T, cl *client.Client, ctx context.Context, path string) {
-	t.Helper()
-	r, err := cl.Read(ctx, path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if content, err := io.ReadAll(r); err != nil || len(content) == 0 {
-		t.Errorf("%s: %q, error %v", path, content, err)
-	}
-}
 
 // TestCAResources wants the resources that `talosctl rotate-ca` begins with: a worker has nobody's key.
 func TestCAResources(t *testing.T) {

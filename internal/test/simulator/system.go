@@ -67,7 +67,6 @@ type system struct {
 
 	cosi     state.State
 	events   *eventRing
-	journal  *journal
 	seq      *sequencer
 	services *services
 	kubelet  *kubelet
@@ -108,7 +107,6 @@ type system struct {
 	etcd       etcdService
 	node       bool                // the kubelet was told to start, so that the machine is to become a node
 	ephemeral  bool                // EPHEMERAL is mounted
-	pids       map[string]int32    // by name and start of the process
 	gone       bool                // a reset took the machine out of discovery
 	cutOff     bool                // the one that it is known by is not among them
 	static     bool                // the link has the static address
@@ -128,17 +126,12 @@ func newSystem(ctx context.Context, m *Machine, entry bootEntry) *system {
 			m.fleet.defs,
 		),
 		events:   newEventRing(),
-		journal:  newJournal(),
 		endings:  make(chan ending, 1),
 		dirty:    make(chan struct{}, 1),
 		complete: make(chan struct{}),
-		pids:     map[string]int32{},
 		backends: backends{conns: map[string]*grpc.ClientConn{}},
 	}
 	s.version = s.booted.version
-	for _, id := range []string{"controller-runtime", "dns-resolve-cache"} {
-		s.journal.write(id, "started") // Talos has these logs at all times
-	}
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	s.installing, s.killInstallers = context.WithCancel(s.ctx)
 	s.seq = newSequencer(s.publish, s.end, s.scaled)
@@ -154,7 +147,6 @@ func newSystem(ctx context.Context, m *Machine, entry bootEntry) *system {
 // live runs the boot to its end and says how it ended.
 func (s *system) live() ending {
 	s.log.Info("booting", "boot", s.bootID, "version", s.version)
-	s.consolef("booting Talos %s", s.version)
 	s.workers.Go(s.observe)
 	s.workers.Go(s.boot)
 
@@ -242,7 +234,6 @@ func (s *system) since114() bool {
 
 // publish adds an event and lets it have its effect on the stage.
 func (s *system) publish(actorID string, payload proto.Message) {
-	s.narrate(payload)
 	s.events.publish(actorID, payload)
 	s.followStage(payload)
 	s.kick()

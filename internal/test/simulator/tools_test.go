@@ -8,18 +8,15 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/api/storage"
 	"github.com/siderolabs/talos/pkg/machinery/client"
 	machinetype "github.com/siderolabs/talos/pkg/machinery/config/machine"
-	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/meta"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"github.com/siderolabs/talos/pkg/machinery/role"
@@ -115,115 +112,6 @@ func TestCopy(t *testing.T) {
 			"not authorized",
 		},
 	})
-}
-
-// lines reads a stream of data to its end, or until a line holds what is wanted.
-func lines(t *testing.T, stream interface{ Recv() (*common.Data, error) }, until string) []string {
-	t.Helper()
-	var out []string
-	for {
-		d, err := stream.Recv()
-		if errors.Is(err, io.EOF) && until == "" {
-			return out
-		}
-		if err != nil {
-			t.Fatalf("%v, after %q", err, out)
-		}
-		out = append(out, string(d.GetBytes()))
-		if until != "" && strings.Contains(out[len(out)-1], until) {
-			return out
-		}
-	}
-}
-
-func TestLogs(t *testing.T) {
-	f := newFakeEtcdFleet(t)
-	c := newTestCluster(t, endpointOf(f))
-	m := configured(t, f, c, "cp", machinetype.TypeControlPlane)
-	ctx, cl := testContext(t), c.client(t, m)
-	logs := func(id string, follow bool, tail int32) machine.MachineService_LogsClient {
-		stream, err := cl.Logs(ctx, constants.SystemContainerdNamespace, common.ContainerDriver_CONTAINERD, id, follow, tail)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return stream
-	}
-	if got := lines(t, logs("kubelet", false, -1), ""); !slices.Equal(got, []string{"Started task kubelet\n", "Health check successful\n"}) {
-		t.Errorf("the kubelet's log is %q", got)
-	}
-	info, err := cl.ServiceInfo(ctx, "kubelet")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var history []string
-	for _, e := range info[0].Service.GetEvents().GetEvents() {
-		history = append(history, e.GetMsg())
-	}
-	if !slices.Equal(history, []string{"Started task kubelet", "Health check successful"}) {
-		t.Errorf("the kubelet's history is %q", history)
-	}
-	if got := lines(t, logs("machined", false, 2), ""); len(got) != 2 {
-		t.Errorf("a tail of two lines is %q", got)
-	}
-
-	following := logs("machined", true, -1) // from the beginning: the call may reach the machine after the next one
-
-	if err := m.SetFault(FaultResetLocked, true); err != nil {
-		t.Fatal(err)
-	}
-	if err := cl.ResetGeneric(ctx, wipe(labelState, labelEphemeral)); err != nil {
-		t.Fatal(err)
-	}
-	// Only the log tells that the reset was refused: the call was answered with OK.
-	lines(t, following, "reset failed: locked")
-
-	all, err := cl.Dmesg(ctx, false, false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := lines(t, all, "")
-	if first, last := got[0], got[len(got)-1]; !strings.HasPrefix(first, "user: warning: [") ||
-		!strings.HasSuffix(first, "[talos] booting Talos v1.13.9\n") ||
-		!strings.HasSuffix(last, "[talos] reset failed: locked\n") {
-		t.Errorf("dmesg begins with %q and ends with %q", first, last)
-	}
-
-	containers, err := cl.LogsContainers(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if ids := containers.GetMessages()[0].GetIds(); !slices.Contains(ids, "etcd") || !slices.Contains(ids, "kernel") {
-		t.Errorf("the logs are %q", ids)
-	}
-	checkCalls(t, cl, []call{
-		{"no such service", func(ctx context.Context, c *client.Client) error {
-			stream, err := c.Logs(ctx, constants.SystemContainerdNamespace, common.ContainerDriver_CONTAINERD, "nope", false, -1)
-			if err == nil {
-				_, err = stream.Recv()
-			}
-			return err
-		}, codes.Unknown, `log "nope" was not registered`},
-		{"no such container", func(ctx context.Context, c *client.Client) error {
-			stream, err := c.Logs(ctx, constants.K8sContainerdNamespace, common.ContainerDriver_CRI, "nope", false, -1)
-			if err == nil {
-				_, err = stream.Recv()
-			}
-			return err
-		}, codes.Unknown, `container "nope" not found`},
-	})
-}
-
-func TestJournalKeepsTheLastLines(t *testing.T) {
-	j := newJournal()
-	for range journalLines + 1 {
-		j.write("x", "old")
-	}
-	j.write("x", "new")
-	pos, known := j.tail("x", -1)
-	got, next, err := j.read(t.Context(), "x", pos-2, false) // from before what is left
-	if !known || err != nil || len(got) != journalLines || got[len(got)-1].text != "new" || next != journalLines+2 {
-		t.Errorf("%d lines up to position %d, error %v", len(got), next, err)
-	}
 }
 
 func TestMeta(t *testing.T) {

@@ -88,12 +88,8 @@ func installed(exitCode int32, err error) error {
 	return err
 }
 
-// printk takes what an installer prints to the kernel's log.
-func (s *system) printk(text string) {
-	for line := range strings.Lines(text) {
-		s.journal.write(journalKernel, strings.TrimSuffix(line, "\n"))
-	}
-}
+// printk logs the output of an installer.
+func (s *system) printk(text string) { s.log.Debug("installer", "output", text) }
 
 func (s *system) extraKernelArgs() []string {
 	if cfg := s.activeConfig(); cfg != nil && cfg.Machine() != nil {
