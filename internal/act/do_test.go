@@ -55,10 +55,12 @@ func newJob(kube kubernetes.Interface) (Job, *ledger) {
 	l := &ledger{}
 	voter := func(id facts.MachineID) facts.View { return facts.View{Machine: id, Healthy: facts.Of(true)} }
 	machine := facts.Machine{
-		ID: target.ID, Name: target.Name, UUID: uuid, Role: facts.ControlPlane, LastMember: 0xbad,
-		Live: facts.Of(facts.Live{TalosVersion: facts.Of("v1.14.0"), BootID: facts.Of(target.BootID)}),
-		Node: facts.Of(facts.Node{Exists: true, Name: target.Node}),
-		Wipe: []string{"u-data", "u-dir"}, Volumes: facts.Of([]facts.Volume{{Name: "u-data"}, {Name: "u-dir", Directory: true}}),
+		ID: target.ID, Name: target.Name, Role: facts.ControlPlane,
+		Live:     facts.Of(facts.Live{TalosVersion: facts.Of("v1.14.0"), BootID: facts.Of(target.BootID)}),
+		Node:     facts.Of(facts.Node{Exists: true, Name: target.Node}),
+		Volumes:  facts.Of([]facts.Volume{{Name: "u-data"}, {Name: "u-dir", Directory: true}}),
+		Declared: facts.Declared{UUID: uuid, Wipe: []string{"u-data", "u-dir"}},
+		Recorded: facts.Recorded{LastMember: 0xbad},
 	}
 	object := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: target.Name, UID: "uid-1"}}
 	object.Spec.ForProvider.Address = "192.0.2.1"
@@ -72,7 +74,7 @@ func newJob(kube kubernetes.Interface) (Job, *ledger) {
 			Change:  Change{Config: []byte("config"), Before: []byte("before"), Record: v1alpha1.ChangeRecord{Change: "c1"}, TryFor: time.Minute},
 		},
 		Facts: facts.Cluster{
-			Machines: []facts.Machine{machine, {ID: "uid-2", UUID: uuid, Address: "192.0.2.2"}, {ID: "uid-3", UUID: uuid, Address: "192.0.2.3"}},
+			Machines: []facts.Machine{machine, {ID: "uid-2", Declared: facts.Declared{UUID: uuid, Address: "192.0.2.2"}}, {ID: "uid-3", Declared: facts.Declared{UUID: uuid, Address: "192.0.2.3"}}},
 			Etcd:     facts.Etcd{Views: []facts.View{voter("uid-1"), voter("uid-2"), voter("uid-3")}},
 		},
 	}, l

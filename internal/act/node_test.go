@@ -110,7 +110,7 @@ func TestCordonIsNotRevertedByTalos(t *testing.T) {
 
 // objects are those that there are: a signature of another one is of one that is gone.
 var objects = facts.Cluster{Machines: []facts.Machine{
-	{ID: "uid-1", UUID: uuid, Node: facts.Of(facts.Node{Name: "node-7"})}, {ID: "uid-2"},
+	{ID: "uid-1", Node: facts.Of(facts.Node{Name: "node-7"}), Declared: facts.Declared{UUID: uuid}}, {ID: "uid-2"},
 }}
 
 func TestUncordonRevertsOnlyOwnCordon(t *testing.T) {

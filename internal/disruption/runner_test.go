@@ -99,8 +99,9 @@ func newWorld(t *testing.T) *world {
 	mg.SetUID(mine.UID)
 	w.work = Work{Cluster: cluster, By: mine, Inputs: act.Inputs{Object: mg, Clients: clients{w}}}
 	w.facts = facts.Cluster{Source: facts.Survey, TakenAt: testNow, Machines: []facts.Machine{{
-		ID: "1", Name: "cp-1", Role: facts.ControlPlane, Approved: true, UUID: m.UUID,
-		Live: facts.Of(facts.Live{Mode: facts.Configured, UUID: m.UUID, BootID: facts.Of("boot-0-of-cp-1")}),
+		ID: "1", Name: "cp-1", Role: facts.ControlPlane,
+		Live:     facts.Of(facts.Live{Mode: facts.Configured, UUID: m.UUID, BootID: facts.Of("boot-0-of-cp-1")}),
+		Declared: facts.Declared{Approved: true, UUID: m.UUID},
 	}}}
 	return w
 }

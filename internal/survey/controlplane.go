@@ -40,12 +40,11 @@ type apiServer struct {
 
 // matchControlPlane records the state of every API server if the target is a control plane, unless its removal has started. Before the
 // removal of one that may hold a virtual IP, it also records which control planes announce the endpoint.
-func (o *objects) matchControlPlane(ctx context.Context, a Access, r nodeReader, target facts.MachineID) {
-	t := slices.IndexFunc(o.machines, func(m facts.Machine) bool { return m.ID == target && m.Role == facts.ControlPlane && m.Record == nil })
-	if t < 0 {
+func (o *objects) matchControlPlane(ctx context.Context, a Access, r nodeReader, t int, found *facts.TargetFacts) {
+	if o.machines[t].Role != facts.ControlPlane || o.machines[t].Record != nil {
 		return
 	}
-	movesVirtualIP := o.machines[t].Deleting && o.machines[t].MayHoldVirtualIP
+	movesVirtualIP := o.machines[t].Deleting && found.MayHoldVirtualIP
 	servers := map[*facts.Machine]*apiServer{}
 	var queries sync.WaitGroup
 	for i := range o.machines {
@@ -64,13 +63,13 @@ func (o *objects) matchControlPlane(ctx context.Context, a Access, r nodeReader,
 	queries.Wait()
 	isBehindFirewall := isFirewalled(servers)
 	for m, s := range servers {
-		m.ServingProblem, m.ServingUnknown = s.verdict(isBehindFirewall || m.ID == target)
+		m.Serving = s.verdict(isBehindFirewall || m == &o.machines[t])
 	}
 	m := &o.machines[t]
-	m.APIPort = servers[m].port(isBehindFirewall)
+	found.APIPort = servers[m].port(isBehindFirewall)
 	live, _ := m.Live.Get()
 	if node, _ := m.Node.Get(); !m.Deleting && live.Stage == stageRunning && node.Exists {
-		m.StaticPodProblem = cmp.Or(m.ServingProblem, servers[m].otherProblem)
+		found.StaticPodProblem = cmp.Or(m.ServingProblem(), servers[m].otherProblem)
 	}
 }
 
@@ -147,19 +146,19 @@ func (s *apiServer) port(isFirewalled bool) facts.PortState {
 	return facts.PortUnknown
 }
 
-// verdict returns why the API server does not serve, or an empty string. isUnknown is true if it may serve nonetheless.
-func (s *apiServer) verdict(ignoresRefusal bool) (problem string, isUnknown bool) {
+// verdict returns why the API server does not serve, or an empty string.
+func (s *apiServer) verdict(ignoresRefusal bool) facts.Known[string] {
 	switch {
 	case s.err != nil:
-		return s.err.Error(), true
+		return facts.Unknown[string](s.err.Error())
 	case s.problem != "":
-		return s.problem, false
+		return facts.Of(s.problem)
 	case s.probe == connect.NotReady, s.probe == connect.Refused && !ignoresRefusal:
-		return fmt.Sprintf("its API server is not ready at https://%s/readyz", s.at), false
+		return facts.Of(fmt.Sprintf("its API server is not ready at https://%s/readyz", s.at))
 	case s.probe == connect.Unresponsive:
-		return fmt.Sprintf("its API server did not respond at https://%s/readyz", s.at), true
+		return facts.Unknown[string](fmt.Sprintf("its API server did not respond at https://%s/readyz", s.at))
 	}
-	return "", false
+	return facts.Of("")
 }
 
 // staticPodProblem returns why a static pod is missing, outdated or not ready, or an empty string.

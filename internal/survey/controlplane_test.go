@@ -85,16 +85,16 @@ func TestWhyNotServing(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := f.Machines[0].StaticPodProblem; (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
+			if got := f.Machines[0].AsTarget().StaticPodProblem; (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
 				t.Errorf("lacks %q, want %q", got, tc.want)
 			}
-			if got := f.Machines[0].APIPort == facts.PortRefused; got != tc.isRefused {
+			if got := f.Machines[0].AsTarget().APIPort == facts.PortRefused; got != tc.isRefused {
 				t.Errorf("the port counts as refused: %t, want %t", got, tc.isRefused)
 			}
-			if got := f.Machines[0].ServingUnknown; got != tc.isUnknown {
-				t.Errorf("ServingUnknown is %t, want %t", got, tc.isUnknown)
+			if got := !f.Machines[0].Serving.IsKnown(); got != tc.isUnknown {
+				t.Errorf("the state is unknown: %t, want %t", got, tc.isUnknown)
 			}
-			if f.Machines[1].ServingProblem == "" {
+			if f.Machines[1].ServingProblem() == "" {
 				t.Error("cp-2 has no API server pod, and counts as serving")
 			}
 		})
@@ -121,10 +121,10 @@ func TestAPIServersBeforeRemoval(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := f.Machines[1].ServingProblem; (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
+			if got := f.Machines[1].ServingProblem(); (got == "") != (tc.want == "") || !strings.Contains(got, tc.want) {
 				t.Errorf("cp-2 has the problem %q, want %q", got, tc.want)
 			}
-			if f.Machines[2].ServingProblem == "" {
+			if f.Machines[2].ServingProblem() == "" {
 				t.Error("cp-3 has no Node, and counts as serving")
 			}
 		})

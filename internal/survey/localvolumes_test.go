@@ -81,7 +81,7 @@ func TestLocalVolumes(t *testing.T) {
 		"NotBoundYet":        {objects: []runtime.Object{reserved}},
 		"HostPathInUse":      {objects: []runtime.Object{boundVolume(hostPath, ""), user}, want: "pv"},
 		"HostPathUsedBefore": {
-			objects: []runtime.Object{boundVolume(hostPath, "")}, machine: &facts.Machine{Node: deleted.Node, LastLocalVolumes: "pv"}, want: "pv",
+			objects: []runtime.Object{boundVolume(hostPath, "")}, machine: &facts.Machine{Node: deleted.Node, Recorded: facts.Recorded{LastLocalVolumes: "pv"}}, want: "pv",
 		},
 		"OnlyNodeInRack":           {objects: []runtime.Object{boundVolume(csi, rack, "rack-w-1")}, want: "pv may be remote"},
 		"ReplicaOfOtherController": {objects: []runtime.Object{boundVolume(local, host, "w-1"), user, pending}, want: "pv pod db/other-0"},
@@ -90,7 +90,7 @@ func TestLocalVolumes(t *testing.T) {
 		"DeletedNode":              {objects: []runtime.Object{boundVolume(local, host, "w-9")}, machine: &deleted, want: "pv"},
 		"NodeOfSuccessor":          {objects: []runtime.Object{boundVolume(local, host, "w-1")}, machine: &facts.Machine{Nodename: "w-1", Node: deleted.Node}},
 		"RecordedBeforeLoss": {
-			objects: []runtime.Object{boundVolume(csi, custom, "id-w-9")}, machine: &facts.Machine{Node: deleted.Node, LastLocalVolumes: "pv"},
+			objects: []runtime.Object{boundVolume(csi, custom, "id-w-9")}, machine: &facts.Machine{Node: deleted.Node, Recorded: facts.Recorded{LastLocalVolumes: "pv"}},
 			want: "pv",
 		},
 	} {
@@ -105,7 +105,10 @@ func TestLocalVolumes(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			m := facts.Machine{Node: facts.Of(facts.Node{Exists: true, Name: "w-1"}), Expendable: facts.AllNames}
+			m := facts.Machine{
+				Node:     facts.Of(facts.Node{Exists: true, Name: "w-1"}),
+				Declared: facts.Declared{Expendable: facts.AllNames},
+			}
 			if tc.machine != nil {
 				m = *tc.machine
 			}

@@ -281,15 +281,12 @@ func SpecFacts(m *v1alpha1.TalosMachine) facts.Machine {
 // and must not be treated as absent.
 func factsOf(m *v1alpha1.TalosMachine) (facts.Machine, error) {
 	f := facts.Machine{
-		Generation:  m.GetGeneration(),
-		Deleting:    m.GetDeletionTimestamp() != nil,
-		Untouched:   isUntouched(m),
-		LastVersion: m.Status.AtProvider.TalosVersion,
-		NonVoting:   m.IsVoteless(),
-		Joined:      joinedUUID(m),
-		ClaimedUUID: m.ClaimedUUID(),
-
-		LocalVolumes: facts.NotQueried[[]facts.LocalVolume](),
+		LocalVolumes: facts.NotQueried[[]facts.LocalVolume](), Serving: facts.NotQueried[string](),
+		Declared: facts.Declared{Generation: m.GetGeneration(), Deleting: m.GetDeletionTimestamp() != nil},
+		Recorded: facts.Recorded{
+			Untouched: isUntouched(m), LastVersion: m.Status.AtProvider.TalosVersion, NonVoting: m.IsVoteless(),
+			Joined: joinedUUID(m), ClaimedUUID: m.ClaimedUUID(),
+		},
 	}
 	SetSpecFacts(&f, m)
 	// After a rollback, the previous version is the newer one. Ignore it, or repeating the operation would upgrade the machine.

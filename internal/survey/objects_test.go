@@ -104,13 +104,19 @@ func TestFactsOfObjects(t *testing.T) {
 		BootstrapBoot: "boot-x",
 		Etcd:          facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("no etcd member was queried")},
 		Machines: []facts.Machine{{
-			ID: "uid-cp-1", Name: "cp-1", Role: facts.ControlPlane, Address: "addr-cp-1",
-			Approved: true, Deleting: true, AllowDelete: true, UUID: "uuid-cp-1", ClaimedUUID: "uuid-cp-1",
-			Holds:             []facts.Hold{{Owner: "backup", Reason: "runs"}, {Owner: "rook", Reason: "osd.3 moves"}},
-			RemoveUnreachable: true, Volumes: facts.Of[[]facts.Volume](nil), AcceptedUnwiped: "uuid-cp-1", LastMember: 0xff, NonVoting: true,
-			Hostname: "cp-1", Disk: "the disk specified in its configuration", Joined: "uuid-cp-1",
-			Record: &facts.Record{UUID: "uuid-cp-1", BootID: "b", Member: 0xa1, Reset: true},
-			Live:   facts.NotQueried[facts.Live](), Node: facts.Unknown[facts.Node](why), LocalVolumes: facts.NotQueried[[]facts.LocalVolume](),
+			ID: "uid-cp-1", Name: "cp-1", Role: facts.ControlPlane, Volumes: facts.Of[[]facts.Volume](nil),
+			Live: facts.NotQueried[facts.Live](), Node: facts.Unknown[facts.Node](why),
+			LocalVolumes: facts.NotQueried[[]facts.LocalVolume](), Serving: facts.NotQueried[string](),
+			Declared: facts.Declared{
+				Address: "addr-cp-1", Approved: true, Deleting: true, AllowDelete: true, UUID: "uuid-cp-1",
+				Holds:             []facts.Hold{{Owner: "backup", Reason: "runs"}, {Owner: "rook", Reason: "osd.3 moves"}},
+				RemoveUnreachable: true, AcceptedUnwiped: "uuid-cp-1", Hostname: "cp-1",
+				Disk: "the disk specified in its configuration",
+			},
+			Recorded: facts.Recorded{
+				ClaimedUUID: "uuid-cp-1", LastMember: 0xff, NonVoting: true, Joined: "uuid-cp-1",
+				Record: &facts.Record{UUID: "uuid-cp-1", BootID: "b", Member: 0xa1, Reset: true},
+			},
 		}},
 	}
 	if diff := cmp.Diff(want, got, sameFacts); diff != "" {

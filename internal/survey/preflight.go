@@ -22,12 +22,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
-// preflight runs the reads for the upgrade checks of the target. It returns Blocked and TalosBlocked of the rollout policy.
-func (o *objects) preflight(ctx context.Context, a Access, f facts.Cluster, nodes []*corev1.Node, target facts.MachineID) (string, string) {
-	i := slices.IndexFunc(f.Machines, func(m facts.Machine) bool { return m.ID == target })
-	if i < 0 {
-		return "", ""
-	}
+// preflight runs the reads for the upgrade checks of the machine with index i. It returns its Blocked and TalosBlocked.
+func (o *objects) preflight(ctx context.Context, a Access, f facts.Cluster, nodes []*corev1.Node, i int) (string, string) {
 	changesSchematic := spec.Installer(o.cluster, o.declared[i], "").ChangesSchematic(o.declared[i].Status.AtProvider.Schematic)
 	p, required := upgrade.PreflightFor(f, f.Machines[i], upgrade.Versions(o.cluster.DesiredVersions()), changesSchematic,
 		o.cluster.Status.AtProvider.Versions.Kubernetes)

@@ -71,8 +71,8 @@ func TestKubernetesUpgrade(t *testing.T) {
 		},
 	}
 	machines := []facts.Machine{
-		{Name: "cp-1", Address: "192.0.2.1", Role: facts.ControlPlane}, {Name: "w-1", Address: "192.0.2.2", Role: facts.Worker},
-		{Name: "w-2", Address: "192.0.2.3", Role: facts.Worker},
+		{Name: "cp-1", Role: facts.ControlPlane, Declared: facts.Declared{Address: "192.0.2.1"}}, {Name: "w-1", Role: facts.Worker, Declared: facts.Declared{Address: "192.0.2.2"}},
+		{Name: "w-2", Role: facts.Worker, Declared: facts.Declared{Address: "192.0.2.3"}},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -111,7 +111,7 @@ func TestUnknownUpgrade(t *testing.T) {
 	} {
 		a := &fakeAccess{configured: map[string]*fakeMachine{"192.0.2.1": tc.cp, "192.0.2.2": tc.worker}, kubeErr: tc.kube}
 		got, err := removedFeatures(t.Context(), a, []facts.Machine{
-			{Name: "cp-1", Address: "192.0.2.1", Role: facts.ControlPlane}, {Name: "w-1", Address: "192.0.2.2", Role: facts.Worker},
+			{Name: "cp-1", Role: facts.ControlPlane, Declared: facts.Declared{Address: "192.0.2.1"}}, {Name: "w-1", Role: facts.Worker, Declared: facts.Declared{Address: "192.0.2.2"}},
 		}, "v1.35.4", "v1.36.1")
 		if err == nil || got != nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: got %q and %v, want an error that says %q", name, got, err, tc.want)
@@ -186,7 +186,8 @@ func TestKubernetesUpgradePreflight(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := f.Rollout.Blocked; !strings.Contains(got, tc.want) || (tc.want == "") != (got == "") {
+			m, _ := f.Machine(facts.MachineID("uid-" + tc.target))
+			if got := m.AsTarget().Blocked; !strings.Contains(got, tc.want) || (tc.want == "") != (got == "") {
 				t.Errorf("Blocked: %q, want one with %q", got, tc.want)
 			}
 		})

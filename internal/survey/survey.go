@@ -181,12 +181,15 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	doubtful := o.possibleNameConflicts(nodes, asked, target)
 	etcd := o.recordResponses(slices.Concat(asked, doubtful), append(seen, queryMachines(ctx, access, doubtful, facts.Survey)...))
 	o.readTargetVolumes(ctx, access, target)
-	o.readTargetVirtualIP(ctx, access, target)
 	o.matchNodes(ctx, nodes, target)
 	o.matchDaemonSets(ctx, access, nodes, target, s.Settle)
-	o.matchControlPlane(ctx, access, nodes, target)
-	f := o.facts(facts.Survey)
-	f.Rollout.Blocked, f.Rollout.TalosBlocked = o.preflight(ctx, access, f, nodes.all(), target)
+	f := o.facts(facts.Survey) // It shares the machines.
+	if i := slices.IndexFunc(o.machines, func(m facts.Machine) bool { return m.ID == target }); i >= 0 {
+		found := facts.TargetFacts{MayHoldVirtualIP: mayHoldVirtualIP(ctx, access, o.machines[i])}
+		o.matchControlPlane(ctx, access, nodes, i, &found)
+		found.Blocked, found.TalosBlocked = o.preflight(ctx, access, f, nodes.all(), i)
+		o.machines[i].Target = facts.Of(found)
+	}
 	f.Etcd = etcd
 	return s.withHold(ctx, o.name, f)
 }

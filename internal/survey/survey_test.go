@@ -23,7 +23,7 @@ import (
 var sameFacts = cmp.Options{
 	cmpopts.EquateEmpty(),
 	cmp.AllowUnexported(
-		facts.Known[int]{},
+		facts.Known[int]{}, facts.Known[facts.TargetFacts]{},
 		facts.Known[int64]{},
 		facts.Known[facts.Live]{},
 		facts.Known[facts.Node]{},
@@ -90,16 +90,8 @@ func TestReachableCluster(t *testing.T) {
 			}
 		}
 		want.Machines = append(want.Machines, facts.Machine{
-			ID:          id,
-			Name:        name,
-			Role:        facts.ControlPlane,
-			Address:     "addr-" + name,
-			Approved:    true,
-			UUID:        "uuid-" + name,
-			ClaimedUUID: "uuid-" + name,
-			Nodename:    fmt.Sprintf("k-%d", i+1),
-			Hostname:    name,
-			Disk:        "the disk specified in its configuration",
+			ID: id, Name: name, Role: facts.ControlPlane,
+			Nodename: fmt.Sprintf("k-%d", i+1),
 			Live: facts.Of(facts.Live{
 				Mode:   facts.Configured,
 				UUID:   "uuid-" + name,
@@ -115,7 +107,13 @@ func TestReachableCluster(t *testing.T) {
 				Checkpoint:    facts.Of[int64](0),
 				Member:        facts.Of(facts.MemberID(i + 1)),
 			}),
-			Node: facts.Of(n), Volumes: facts.Of[[]facts.Volume](nil), LocalVolumes: facts.NotQueried[[]facts.LocalVolume](),
+			Node: facts.Of(n), Volumes: facts.Of[[]facts.Volume](nil),
+			LocalVolumes: facts.NotQueried[[]facts.LocalVolume](),
+			Declared: facts.Declared{
+				Address: "addr-" + name, Approved: true, UUID: "uuid-" + name, Hostname: name,
+				Disk: "the disk specified in its configuration",
+			},
+			Recorded: facts.Recorded{ClaimedUUID: "uuid-" + name},
 		})
 		want.Etcd.Views = append(
 			want.Etcd.Views,

@@ -10,15 +10,13 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// readTargetVirtualIP determines whether a control plane node that is being removed holds a virtual IP.
-func (o *objects) readTargetVirtualIP(ctx context.Context, a Access, target facts.MachineID) {
-	for i := range o.machines {
-		m := &o.machines[i]
-		if live, _ := m.Live.Get(); m.ID == target && m.Role == facts.ControlPlane && isBeingRemoved(*m) && live.Mode == facts.Configured {
-			holds, err := holdsVirtualIP(ctx, a.Machine(m.Address))
-			m.MayHoldVirtualIP = holds || err != nil
-		}
+// mayHoldVirtualIP reports whether a control plane node that is being removed may hold a virtual IP.
+func mayHoldVirtualIP(ctx context.Context, a Access, m facts.Machine) bool {
+	if live, _ := m.Live.Get(); m.Role != facts.ControlPlane || !isBeingRemoved(m) || live.Mode != facts.Configured {
+		return false
 	}
+	holds, err := holdsVirtualIP(ctx, a.Machine(m.Address))
+	return holds || err != nil
 }
 
 func holdsVirtualIP(ctx context.Context, m Machine) (bool, error) {

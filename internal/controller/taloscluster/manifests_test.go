@@ -76,8 +76,9 @@ func TestManifests(t *testing.T) {
 			reason: "A machine that is down does not delay the update.", is: earlier, want: now, of: []string{"cp-1"},
 			seen: running(func(f *facts.Cluster) {
 				f.Machines = append(f.Machines, facts.Machine{
-					Name: "w-1", Role: facts.Worker, Approved: true, Joined: "uuid-w-1", Node: facts.Of(facts.Node{Exists: true}),
-					Config: facts.Config{Pending: true},
+					Name: "w-1", Role: facts.Worker, Node: facts.Of(facts.Node{Exists: true}),
+					Declared: facts.Declared{Approved: true},
+					Recorded: facts.Recorded{Joined: "uuid-w-1", Config: facts.Config{Pending: true}},
 				})
 			}),
 		},

@@ -54,7 +54,7 @@ func progressOf(f facts.Cluster, c *v1alpha1.TalosCluster, lock *clusterlock.Inf
 		}
 	}
 	p := rollout.ProgressOf(f, c.GetGeneration(), c.DesiredVersions().Kubernetes, holders...)
-	if _, hold := gate.Closed(f, "", gate.Send); hold != "" { // A hold is reported even if no change is pending.
+	if _, hold := gate.Closed(f, facts.Machine{}, gate.Send); hold != "" { // A hold is reported even if no change is pending.
 		p.Stopped = hold
 	}
 	return p

@@ -31,10 +31,11 @@ func controlPlanes(n int, changes ...func(*facts.Cluster)) facts.Cluster {
 	for i := range n {
 		id := facts.MachineID(rune('a' + i))
 		f.Machines = append(f.Machines, facts.Machine{
-			ID: id, Name: "cp-" + string(rune('1'+i)), Role: facts.ControlPlane, Approved: true, Address: "192.0.2.1" + string(rune('1'+i)),
-			Config: facts.Config{Contract: "v1.12"},
-			Live:   facts.Of(facts.Live{Mode: facts.Configured, TalosVersion: facts.Of(testTalos), Member: facts.Of(members[i].ID)}),
-			Node:   facts.Of(facts.Node{Exists: true, KubeletVersion: "v1.35.4"}),
+			ID: id, Name: "cp-" + string(rune('1'+i)), Role: facts.ControlPlane,
+			Live:     facts.Of(facts.Live{Mode: facts.Configured, TalosVersion: facts.Of(testTalos), Member: facts.Of(members[i].ID)}),
+			Node:     facts.Of(facts.Node{Exists: true, KubeletVersion: "v1.35.4"}),
+			Declared: facts.Declared{Approved: true, Address: "192.0.2.1" + string(rune('1'+i))},
+			Recorded: facts.Recorded{Config: facts.Config{Contract: "v1.12"}},
 		})
 		f.Etcd.Views = append(f.Etcd.Views, facts.View{
 			Machine: id, Self: members[i].ID, Members: facts.Of(members), Leader: members[0].ID, Term: 2, Healthy: facts.Of(true),

@@ -42,7 +42,10 @@ func (l *freeLocks) Release(_ context.Context, _ types.NamespacedName, h cluster
 }
 
 func machineFacts(name string, role facts.Role, approved, removed bool) facts.Machine {
-	return facts.Machine{ID: facts.MachineID(name), Name: name, Role: role, Approved: approved, Removed: removed}
+	return facts.Machine{
+		ID: facts.MachineID(name), Name: name, Role: role, Declared: facts.Declared{Approved: approved},
+		Recorded: facts.Recorded{Removed: removed},
+	}
 }
 
 // halfRemoved is a machine that was sent its reset, and is not known to be blank yet.

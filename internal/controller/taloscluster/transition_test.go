@@ -37,7 +37,8 @@ func TestStartingClusterIsPolledBriefly(t *testing.T) {
 			c.Status.AtProvider.ControlPlanes.HealthyVoters = intstr.FromInt(1)
 		}
 		f := facts.Cluster{TakenAt: now, Machines: []facts.Machine{{
-			Role: facts.ControlPlane, Approved: true, Install: facts.Install{Phase: facts.Booting, Since: now.Add(-tc.installAge)},
+			Role: facts.ControlPlane, Declared: facts.Declared{Approved: true},
+			Recorded: facts.Recorded{Install: facts.Install{Phase: facts.Booting, Since: now.Add(-tc.installAge)}},
 		}}}
 		got, err := requeue.Wrap(reconcile.Func(func(context.Context, reconcile.Request) (reconcile.Result, error) {
 			e.pollIfStarting(c, f, tc.approved)

@@ -122,7 +122,10 @@ func (e *environment) newRun(t *testing.T, m *simulator.Machine, address string,
 	running, bootID := e.prepare(t, open(nil), m)
 	r := &run{t: t, clients: clients{Access: open(onCall)}, background: act.NewBackground()}
 	t.Cleanup(r.background.Stop)
-	target := facts.Machine{ID: "uid", Name: m.Name(), Address: address, UUID: m.UUID(), Live: facts.Of(facts.Live{BootID: facts.Of(bootID)})}
+	target := facts.Machine{
+		ID: "uid", Name: m.Name(), Live: facts.Of(facts.Live{BootID: facts.Of(bootID)}),
+		Declared: facts.Declared{Address: address, UUID: m.UUID()},
+	}
 	r.actor, r.job = act.New(kube, clock.RealClock{}, r.background), act.Job{
 		By: facts.Disruption{Kind: v1alpha1.TalosMachineKind, UID: "uid", Purpose: "test"}, Lock: heldLock{}, Target: target,
 		Facts: facts.Cluster{

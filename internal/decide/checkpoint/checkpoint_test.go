@@ -35,7 +35,7 @@ func TestNext(t *testing.T) {
 		f := facts.Cluster{TakenAt: time.Unix(100, 0)}
 		for i, at := range tc.machines {
 			id := fmt.Sprint("cp-", i)
-			m := facts.Machine{ID: facts.MachineID(id), UUID: id, Role: facts.ControlPlane, Approved: true}
+			m := facts.Machine{ID: facts.MachineID(id), Role: facts.ControlPlane, Declared: facts.Declared{UUID: id, Approved: true}}
 			if at != unreachable {
 				m.Live = facts.Of(facts.Live{Mode: facts.Configured, UUID: id, Checkpoint: facts.Of(at)})
 			}

@@ -99,7 +99,7 @@ var unknownExceptions = []fixture.Exception[Config]{
 		Reason: "A machine that is not verified within the timeout after an upgrade may need the pending change, which is applied in " +
 			"try mode.",
 		Decisions: []string{"Next"},
-		Facts:     []string{"target " + fixture.EtcdStatus, "target Machine.Node", "target Live.TalosVersion"},
+		Facts:     []string{"target " + fixture.EtcdStatus, "target Machine.Node", "target Live.TalosVersion", "target Machine.Target"},
 		From:      []string{"act Confirm"},
 		To:        []string{"act Try"},
 		When: func(in input, _ facts.Machine) bool {

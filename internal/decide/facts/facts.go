@@ -130,10 +130,6 @@ type RolloutPolicy struct {
 	WindowClosed string
 	// UnmetCheck describes the rollout check that prevents a change from starting, or is empty. Other disruptions may still start.
 	UnmetCheck string
-	// Blocked explains why the surveyed machine cannot move to the desired versions, or is empty.
-	Blocked string
-	// TalosBlocked is like Blocked, but applies only to a Talos upgrade. Other changes continue.
-	TalosBlocked string
 	// MaxConcurrent is the number of workers that may be updated at the same time.
 	MaxConcurrent int
 	// AcceptDowntime allows a reboot or a Kubernetes minor version upgrade of the only control plane, and a reboot of the last

@@ -71,7 +71,7 @@ func (m Machine) WorkingParts() Names {
 		return AllNames
 	}
 	var ready []string
-	if m.APIPort == PortOpen {
+	if m.AsTarget().APIPort == PortOpen {
 		ready = append(ready, APIPortPart)
 	}
 	for _, d := range node.DaemonSets {

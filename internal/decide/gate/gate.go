@@ -1,5 +1,5 @@
 // Package gate lists everything that stops work on a whole cluster, such as a pause or a closed window. It must never depend on the
-// state of a machine.
+// health of a machine.
 package gate
 
 import (
@@ -33,12 +33,18 @@ const (
 	Step
 )
 
+// A state holds the causes of all gates.
+type state struct {
+	facts.RolloutPolicy
+	facts.TargetFacts
+}
+
 // A gate stops some work on a cluster while it has a cause.
 type gate struct {
 	stops  Work
 	reason reasons.Reason
 	// cause returns the details of the cause, or an empty string if the gate is open.
-	cause func(facts.RolloutPolicy) string
+	cause func(state) string
 	// message is a format for the cluster name, the cause and the machine name.
 	message string
 }
@@ -46,59 +52,63 @@ type gate struct {
 // gates lists everything that stops work on a whole cluster. The first closed gate is reported.
 var gates = []gate{
 	{
-		stops: ^Work(0), reason: reasons.RolloutStopped, cause: func(p facts.RolloutPolicy) string { return p.RestoreHold },
+		stops: ^Work(0), reason: reasons.RolloutStopped, cause: func(p state) string { return p.RestoreHold },
 		message: "All work is stopped, because the resources of TalosCluster %[1]s are older than its machines, as after a restore. Apply the " +
 			"current manifests, and delete operations that must not run again. Then review ichorctl status, and set the annotation " +
 			"ichor.maesh.dev/accept-checkpoint of the TalosCluster to %[2]s",
 	},
 	{
-		stops: Change | Send, reason: reasons.RolloutStopped, cause: func(p facts.RolloutPolicy) string { return p.UpgradeHold },
+		stops: Change | Send, reason: reasons.RolloutStopped, cause: func(p state) string { return p.UpgradeHold },
 		message: "The rollout is stopped, because an earlier provider version treated the machines differently: %[2]s. " +
 			"Review status.atProvider.config and status.atProvider.schematic of each TalosMachine. To continue, set the annotation " +
 			"ichor.maesh.dev/retry of TalosCluster %[1]s to a new value",
 	},
 	{
-		stops: Change | Disruption, reason: reasons.RolloutPaused, cause: func(p facts.RolloutPolicy) string { return p.Paused },
+		stops: Change | Disruption, reason: reasons.RolloutPaused, cause: func(p state) string { return p.Paused },
 		message: "TalosCluster %[1]s is paused: %[2]s. Resumes automatically when spec.forProvider.rollout.paused is removed",
 	},
 	{
-		stops: Change | Disruption | Recovery, reason: reasons.RolloutPaused, cause: func(p facts.RolloutPolicy) string { return p.Suspended },
+		stops: Change | Disruption | Recovery, reason: reasons.RolloutPaused, cause: func(p state) string { return p.Suspended },
 		message: "%[2]s is paused, so no new disruption starts. Remove its crossplane.io/paused annotation",
 	},
 	{
 		stops:   ChangeInService,
 		reason:  reasons.OutsideWindow,
-		cause:   func(p facts.RolloutPolicy) string { return p.WindowClosed },
+		cause:   func(p state) string { return p.WindowClosed },
 		message: "Changes start only within spec.forProvider.rollout.windows of TalosCluster %[1]s. %[2]s. Resumes automatically when a window opens",
 	},
 	{
 		stops:   ChangeInService,
 		reason:  reasons.CheckUnmet,
-		cause:   func(p facts.RolloutPolicy) string { return p.UnmetCheck },
+		cause:   func(p state) string { return p.UnmetCheck },
 		message: "Changes start only when spec.forProvider.rollout.checks of TalosCluster %[1]s pass: %[2]s. Resumes automatically when the checks pass",
 	},
 	{
-		stops: DisruptionInService, reason: reasons.CheckUnmet, cause: func(p facts.RolloutPolicy) string { return p.UnmetCheck },
+		stops: DisruptionInService, reason: reasons.CheckUnmet, cause: func(p state) string { return p.UnmetCheck },
 		message: "%[3]s is not disrupted while a check in spec.forProvider.rollout.checks of TalosCluster %[1]s fails: %[2]s. Resumes " +
 			"automatically when the check passes. To proceed without it, remove the check",
 	},
 	{
 		stops:   ChangeInService | DisruptionInService,
 		reason:  reasons.CheckUnmet,
-		cause:   func(p facts.RolloutPolicy) string { return p.CheckpointUnknown },
+		cause:   func(p state) string { return p.CheckpointUnknown },
 		message: "The resources of TalosCluster %[1]s may be outdated: %[2]s. Resumes automatically when a control plane is reachable",
 	},
-	{stops: VersionChange, reason: reasons.CheckUnmet, cause: func(p facts.RolloutPolicy) string { return p.Blocked }, message: preflight},
-	{stops: TalosUpgrade, reason: reasons.CheckUnmet, cause: func(p facts.RolloutPolicy) string { return p.TalosBlocked }, message: preflight},
+	{stops: VersionChange, reason: reasons.CheckUnmet, cause: func(p state) string { return p.Blocked }, message: preflight},
+	{stops: TalosUpgrade, reason: reasons.CheckUnmet, cause: func(p state) string { return p.TalosBlocked }, message: preflight},
 }
 
 const preflight = "The upgrade of TalosCluster %[1]s is blocked by a preflight check: %[2]s. Resumes automatically when the check passes"
 
 // Closed returns the reason and the message of the first closed gate that stops the work. Both are empty if there is none.
-func Closed(f facts.Cluster, machine string, w Work) (reasons.Reason, string) {
+func Closed(f facts.Cluster, m facts.Machine, w Work) (reasons.Reason, string) {
+	s := state{RolloutPolicy: f.Rollout}
+	if f.Source == facts.Survey { // Other facts have no target, and allow no step.
+		s.TargetFacts = m.AsTarget()
+	}
 	for _, g := range gates {
-		if cause := g.cause(f.Rollout); cause != "" && g.stops&w != 0 {
-			return g.reason, fmt.Sprintf(g.message, f.Name, cause, machine)
+		if cause := g.cause(s); cause != "" && g.stops&w != 0 {
+			return g.reason, fmt.Sprintf(g.message, f.Name, cause, m.Name)
 		}
 	}
 	return "", ""

@@ -10,12 +10,11 @@ import (
 // MissingAPIServer returns a control plane that should serve the Kubernetes API, if m is the only one that may serve it. A new control
 // plane is a voter and Ready before its API server has started.
 func MissingAPIServer(f facts.Cluster, m facts.Machine) (facts.Machine, bool) {
-	mayServe := m.Role == facts.ControlPlane && (m.ServingProblem == "" || m.ServingUnknown)
-	if !mayServe {
+	if problem, _ := m.Serving.Get(); m.Role != facts.ControlPlane || problem != "" || m.Serving.WasNotQueried() {
 		return facts.Machine{}, false
 	}
 	others := slices.DeleteFunc(f.APIServers(), func(o facts.Machine) bool { return o.ID == m.ID || o.Deleting })
-	if len(others) == 0 || slices.ContainsFunc(others, func(o facts.Machine) bool { return o.ServingProblem == "" }) {
+	if len(others) == 0 || slices.ContainsFunc(others, func(o facts.Machine) bool { return o.ServingProblem() == "" }) {
 		return facts.Machine{}, false
 	}
 	return others[0], true
@@ -30,5 +29,5 @@ func lastAPIServer(f facts.Cluster, t facts.MachineID) *Refusal {
 		return nil
 	}
 	return Refuse(reasons.WaitingForAPIServer, "Resumes automatically when another API server is ready. Check the logs of its static pods",
-		"%s is the only control plane that serves the Kubernetes API. %s does not: %s", m.Name, other.Name, other.ServingProblem)
+		"%s is the only control plane that serves the Kubernetes API. %s does not: %s", m.Name, other.Name, other.ServingProblem())
 }

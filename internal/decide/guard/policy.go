@@ -31,7 +31,7 @@ func Policy(m facts.Machine, access facts.Access) *Refusal {
 
 // Recovery refuses a restore or a CA rotation while a gate stops it.
 func Recovery(f facts.Cluster) *Refusal {
-	reason, message := gate.Closed(f, "", gate.Recovery)
+	reason, message := gate.Closed(f, facts.Machine{}, gate.Recovery)
 	problem, nextStep, isClosed := strings.Cut(message, ". ")
 	if !isClosed {
 		return nil

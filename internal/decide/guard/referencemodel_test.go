@@ -39,7 +39,10 @@ func (m electorate) cluster() facts.Cluster {
 		id := facts.MachineID(fmt.Sprint(i))
 		f.Machines = append(
 			f.Machines,
-			facts.Machine{ID: id, Name: fmt.Sprintf("cp-%d", i), Role: facts.ControlPlane, Approved: true, UUID: fmt.Sprint(i), LastMember: e.ID},
+			facts.Machine{
+				ID: id, Name: fmt.Sprintf("cp-%d", i), Role: facts.ControlPlane,
+				Declared: facts.Declared{Approved: true, UUID: fmt.Sprint(i)}, Recorded: facts.Recorded{LastMember: e.ID},
+			},
 		)
 		if e.Learner || m.health[i] == unknown {
 			continue

@@ -99,7 +99,7 @@ var unknownExceptions = []fixture.Exception[Operation]{
 	{
 		Reason:    "An operation that is ending stops waiting for a machine that is not known to be healthy, and reports a failure.",
 		Decisions: []string{"NextStep"},
-		Facts:     []string{"target Live.BootID", "target Machine.Node", fixture.EtcdStatus},
+		Facts:     []string{"target Live.BootID", "target Machine.Node", "target Machine.Target", fixture.EtcdStatus},
 		To:        []string{"done failed"},
 		When: func(in input, _ facts.Machine) bool {
 			return in.Args.Abandoned

@@ -39,7 +39,7 @@ func Next(f facts.Cluster, t facts.MachineID) step.Decision {
 	if refusal := guard.Identity(f, t); refusal != nil {
 		return refuse(refusal)
 	}
-	if reason, message := gate.Closed(f, m.Name, gate.Step); reason != "" { // A first configuration does not pass through the runner.
+	if reason, message := gate.Closed(f, m, gate.Step); reason != "" { // A first configuration does not pass through the runner.
 		return step.Wait{Reason: reason, Message: message, Lock: step.ReleaseLock}
 	}
 	l := newCandidate(f, m)

@@ -16,7 +16,7 @@ func (r removal) waitForAPIServer() step.Decision {
 	switch {
 	case !isControlPlane || r.Machine.Record != nil || r.Cluster.Teardown:
 		return nil
-	case !r.Machine.MayHoldVirtualIP || r.Machine.Endpoint == facts.NotAnnounced:
+	case !r.Machine.AsTarget().MayHoldVirtualIP || r.Machine.Endpoint == facts.NotAnnounced:
 		return r.waitForSecondServer()
 	}
 	return step.First(r.waitForSecondServer, r.waitForSecondAnnouncer, r.waitForNextHolder)
@@ -35,7 +35,7 @@ func (r removal) waitForSecondServer() step.Decision {
 	return r.Wait(reasons.WaitingForAPIServer, "%s stays until another control plane serves the Kubernetes API. %s does not: %s. "+
 		"Resumes automatically when it does. If it stays unavailable, check the logs of its static pods. An even number of control planes "+
 		"blocks rollouts, so repair it with talosctl, or approve another control plane",
-		r.Machine.Name, other.Name, other.ServingProblem)
+		r.Machine.Name, other.Name, other.ServingProblem())
 }
 
 // waitForSecondAnnouncer keeps the only machine that announces the endpoint. Without the endpoint, the provider could neither finish the
@@ -57,11 +57,11 @@ func (r removal) waitForSecondAnnouncer() step.Decision {
 // server. A machine that is being deleted is still a candidate.
 func (r removal) waitForNextHolder() step.Decision {
 	for _, m := range r.Cluster.APIServers() {
-		if m.ID != r.Machine.ID && m.Endpoint != facts.NotAnnounced && m.ServingProblem != "" {
+		if m.ID != r.Machine.ID && m.Endpoint != facts.NotAnnounced && m.ServingProblem() != "" {
 			return r.Wait(reasons.WaitingForAPIServer, "Talos may pass the virtual IP from %s to %s, which does not serve the Kubernetes "+
 				"API: %s. Resumes automatically when it does. Otherwise, check the logs of its static pods, and repair it with talosctl. "+
 				"If that fails, run talosctl service kubelet restart on each holder, until a remaining machine that serves has the address",
-				r.Machine.Name, m.Name, m.ServingProblem)
+				r.Machine.Name, m.Name, m.ServingProblem())
 		}
 	}
 	return nil

@@ -27,6 +27,21 @@ func TestUnknown(t *testing.T) {
 
 var unknownExceptions = []fixture.Exception[struct{}]{
 	{
+		Reason:    "A machine that may hold a virtual IP hands it over first. That restarts only its kubelet.",
+		Decisions: []string{"Next"},
+		Facts:     []string{"target Machine.Target"},
+		From:      []string{"act"},
+		To:        []string{"act MoveVirtualIP"},
+	},
+	{
+		Reason: "The last member ID of a wiped machine counts as its own unless another machine reports it. The step only records it, " +
+			"and the guards run again.",
+		Decisions: []string{"Next"},
+		Facts:     []string{"other Live.Member", "other Machine.Live"},
+		From:      []string{"act Release"},
+		To:        []string{"act Record"},
+	},
+	{
 		Reason: "etcd must stay operable while a minority is down. A member that is not known to be healthy cannot contradict the " +
 			"healthy voters.",
 		Decisions: []string{"Next"},
@@ -89,7 +104,7 @@ var unknownExceptions = []fixture.Exception[struct{}]{
 	{
 		Reason:    "The provider has never sent a configuration to the machine, so there is nothing to undo.",
 		Decisions: []string{"Next"},
-		Facts:     []string{"target Machine.Live", "target Machine.Node"},
+		Facts:     []string{"target Machine.Live"},
 		To:        []string{"act"},
 		When: func(_ input, owner facts.Machine) bool {
 			return owner.Untouched

@@ -10,7 +10,10 @@ import (
 // TestKubeletBlocker names the control plane that a person has to look at, and none that has nothing to do with it.
 func TestKubeletBlocker(t *testing.T) {
 	with := func(c facts.Config) facts.Machine {
-		return facts.Machine{Name: "cp-2", Role: facts.ControlPlane, Approved: true, Config: c}
+		return facts.Machine{
+			Name: "cp-2", Role: facts.ControlPlane, Declared: facts.Declared{Approved: true},
+			Recorded: facts.Recorded{Config: c},
+		}
 	}
 	kept := with(facts.Config{})
 	kept.Record = &facts.Record{KeptOut: true}
@@ -25,10 +28,16 @@ func TestKubeletBlocker(t *testing.T) {
 		{"it is dead", with(facts.Config{APIServer: "v1.35.4", Unreachable: true}), "cp-2 is unreachable"},
 		{"its image has no tag", with(facts.Config{}), "by digest, specify it by tag"},
 		{"it is kept out of the cluster", kept, ""},
-		{"it has no API server yet", facts.Machine{Name: "cp-2", Role: facts.ControlPlane, Approved: true, Untouched: true}, ""},
-		{"a worker has none", facts.Machine{Name: "w-1", Role: facts.Worker, Approved: true}, ""},
+		{"it has no API server yet", facts.Machine{
+			Name: "cp-2", Role: facts.ControlPlane, Declared: facts.Declared{Approved: true},
+			Recorded: facts.Recorded{Untouched: true},
+		}, ""},
+		{"a worker has none", facts.Machine{Name: "w-1", Role: facts.Worker, Declared: facts.Declared{Approved: true}}, ""},
 	} {
-		first := facts.Machine{Name: "cp-1", Role: facts.ControlPlane, Approved: true, Config: facts.Config{APIServer: "v1.36.1"}}
+		first := facts.Machine{
+			Name: "cp-1", Role: facts.ControlPlane, Declared: facts.Declared{Approved: true},
+			Recorded: facts.Recorded{Config: facts.Config{APIServer: "v1.36.1"}},
+		}
 		got := KubeletBlocker(facts.Cluster{Machines: []facts.Machine{first, tc.second}}, "v1.36.1")
 		if !strings.Contains(got, tc.want) || (got == "") != (tc.want == "") {
 			t.Errorf("%s: %q, want %q", tc.reason, got, tc.want)

@@ -65,7 +65,7 @@ func TestTalosPreflightBlocksOnlyUpgrades(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.Rollout.TalosBlocked = "w-1 cannot be upgraded"
+	f.Machines[0].Target = facts.Of(facts.TargetFacts{TalosBlocked: "w-1 cannot be upgraded"})
 	for _, change := range []Change{{ID: "patch"}, {ID: "installer", Talos: "v1.14.1"}} {
 		if d := CheckOrder(step.NewTarget(f, f.Machines[0]), change); (d != nil) != (change.Talos != "") {
 			t.Errorf("the decision for the change %s is %v", change.ID, d)

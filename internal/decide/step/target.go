@@ -100,7 +100,7 @@ func (t Target) WaitForVolumes() Decision {
 
 // WaitAtGate waits while a gate stops the work.
 func (t Target) WaitAtGate(w gate.Work) Decision {
-	if reason, message := gate.Closed(t.Cluster, t.Machine.Name, w); reason != "" {
+	if reason, message := gate.Closed(t.Cluster, t.Machine, w); reason != "" {
 		return t.Wait(reason, "%s", message)
 	}
 	return nil

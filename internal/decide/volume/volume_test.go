@@ -124,7 +124,10 @@ func TestCheckNodeID(t *testing.T) {
 func TestReset(t *testing.T) {
 	one := func(v facts.Volume, wipe ...string) facts.Machine {
 		v.Name = "u-data"
-		return facts.Machine{Name: "w-1", Volumes: facts.Of([]facts.Volume{{Name: "ETCD", Directory: true}, v}), Wipe: wipe}
+		return facts.Machine{
+			Name: "w-1", Volumes: facts.Of([]facts.Volume{{Name: "ETCD", Directory: true}, v}),
+			Declared: facts.Declared{Wipe: wipe},
+		}
 	}
 	disposable, deleting := one(facts.Volume{LockedToState: true}, "u-typo"), one(facts.Volume{}, "u-typo")
 	disposable.Disposable, deleting.Deleting = true, true
@@ -144,7 +147,7 @@ func TestReset(t *testing.T) {
 		"MetaOnOtherDisk":   {m: one(facts.Volume{}, "META"), labels: "META"},
 		"Misspelled":        {m: deleting, reason: reasons.VolumeNotFound},
 		"Missing":           {m: one(facts.Volume{Missing: true}, "u-data"), reason: reasons.VolumeNotFound, isNamed: true},
-		"Unknown":           {m: facts.Machine{Wipe: []string{"u-logs"}}, reason: reasons.VolumesUnknown, labels: "u-logs"},
+		"Unknown":           {m: facts.Machine{Declared: facts.Declared{Wipe: []string{"u-logs"}}}, reason: reasons.VolumesUnknown, labels: "u-logs"},
 		"Disposable":        {m: disposable, isNamed: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -173,9 +176,12 @@ func TestInstallation(t *testing.T) {
 }
 
 func TestKept(t *testing.T) {
-	m := facts.Machine{Wipe: []string{"u-wiped"}, Volumes: facts.Of([]facts.Volume{
-		{Name: "EPHEMERAL"}, {Name: "u-data"}, {Name: "u-wiped"}, {Name: "u-directory", Directory: true},
-	})}
+	m := facts.Machine{
+		Volumes: facts.Of([]facts.Volume{
+			{Name: "EPHEMERAL"}, {Name: "u-data"}, {Name: "u-wiped"}, {Name: "u-directory", Directory: true},
+		}),
+		Declared: facts.Declared{Wipe: []string{"u-wiped"}},
+	}
 	if got := strings.Join(Kept(m), ","); got != "u-data" {
 		t.Errorf("Kept() = %q, want u-data", got)
 	}

@@ -117,12 +117,9 @@ func (d bootstrapModel) facts(w *bootstrapState) facts.Cluster {
 	for i := range uint8(founders) {
 		m := w.machines[i]
 		o := facts.Machine{
-			ID:       facts.MachineID(ids[i]),
-			Name:     names[i],
-			Role:     facts.ControlPlane,
-			Address:  names[i],
-			Approved: true,
-			UUID:     uuids[i],
+			ID: facts.MachineID(ids[i]), Name: names[i], Role: facts.ControlPlane,
+			Serving: facts.Of(""), Target: facts.Of(facts.TargetFacts{}),
+			Declared: facts.Declared{Address: names[i], Approved: true, UUID: uuids[i]},
 		}
 		if m.seen {
 			o.LastMember = memberID(i, 1)

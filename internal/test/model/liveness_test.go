@@ -233,7 +233,7 @@ func (d combinations) facts(w *healthyCluster, i uint8) facts.Cluster {
 		node.Outdated = d.lacksLabel(w, uint8(k))
 		o.Node = facts.Of(node)
 	}
-	f.Rollout.Blocked = blockedByPreflight(f, f.Machines[i], w.spec)
+	f.Machines[i].Target = facts.Of(facts.TargetFacts{Blocked: blockedByPreflight(f, f.Machines[i], w.spec)})
 	return f
 }
 

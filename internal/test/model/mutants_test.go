@@ -92,7 +92,10 @@ func nobodyWasReset(m *facts.Machine, _ bool) {
 func oneMoreThanThereIs(f facts.Cluster, _ facts.MachineID) facts.Cluster {
 	f.Machines = append(
 		slices.Clone(f.Machines),
-		facts.Machine{ID: "gone", Name: "gone", Role: facts.ControlPlane, Approved: true, UUID: "uuid-gone", Node: facts.Of(facts.Node{})},
+		facts.Machine{
+			ID: "gone", Name: "gone", Role: facts.ControlPlane, Node: facts.Of(facts.Node{}),
+			Declared: facts.Declared{Approved: true, UUID: "uuid-gone"},
+		},
 	)
 	f.DesiredCount = facts.Of(1)
 	return f

@@ -94,7 +94,10 @@ func (d rollouts) glimpse(w *rolling, i uint8) glimpse {
 	if i >= d.cps && g.change != (change{}) && !g.ours { // Who is in stays in as it came in.
 		f := facts.Cluster{Rollout: facts.RolloutPolicy{MaxConcurrent: togetherLimit}, Machines: make([]facts.Machine, d.size())}
 		for k := range f.Machines {
-			f.Machines[k] = facts.Machine{ID: facts.MachineID(ids[k]), Role: d.role(uint8(k)), Config: w.machines[k].config()}
+			f.Machines[k] = facts.Machine{
+				ID: facts.MachineID(ids[k]), Role: d.role(uint8(k)),
+				Recorded: facts.Recorded{Config: w.machines[k].config()},
+			}
 		}
 		if d.show != nil {
 			f = d.show(f, f.Machines[i].ID, g.change.name())
@@ -237,9 +240,11 @@ func (d rollouts) facts(w *rolling) facts.Cluster {
 	for i := range d.size() {
 		m := &w.machines[i]
 		o := facts.Machine{
-			ID: facts.MachineID(ids[i]), Name: d.name(i), Role: d.role(i), Address: d.name(i), Approved: true, UUID: uuids[i],
-			Joined: uuids[i], Hostname: d.name(i), Node: facts.Unknown[facts.Node]("the API does not answer"), Config: m.config(),
-			Live: facts.Unknown[facts.Live]("no answer"), Volumes: facts.Of[[]facts.Volume](nil),
+			ID: facts.MachineID(ids[i]), Name: d.name(i), Role: d.role(i),
+			Node: facts.Unknown[facts.Node]("the API does not answer"), Live: facts.Unknown[facts.Live]("no answer"),
+			Volumes: facts.Of[[]facts.Volume](nil), Serving: facts.Of(""), Target: facts.Of(facts.TargetFacts{}),
+			Declared: facts.Declared{Address: d.name(i), Approved: true, UUID: uuids[i], Hostname: d.name(i)},
+			Recorded: facts.Recorded{Joined: uuids[i], Config: m.config()},
 		}
 		live := facts.Live{Mode: facts.Configured, UUID: uuids[i], BootID: facts.Of(firstBoot), Stage: "running", Ready: d.works(m)}
 		live.TalosVersion = facts.Of(newerTalos) // The decisions only need it to be known.

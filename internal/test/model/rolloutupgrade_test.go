@@ -123,7 +123,10 @@ func (d rollouts) follow(w rolling, f func(move[rolling])) {
 			version := kubernetesNames[w.machines[i].apiServer]
 			cluster.Machines = append(
 				cluster.Machines,
-				facts.Machine{Role: facts.ControlPlane, Approved: true, Config: facts.Config{APIServer: version}},
+				facts.Machine{
+					Role: facts.ControlPlane, Declared: facts.Declared{Approved: true},
+					Recorded: facts.Recorded{Config: facts.Config{APIServer: version}},
+				},
 			)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -340,7 +339,7 @@ func TestUpgradeHangs(t *testing.T) {
 			done <- result{code, err}
 		}()
 		eventually(t, "a running installer", func() bool {
-			return slices.ContainsFunc(m.system().processes(), func(p process) bool { return p.name == "installer" })
+			return m.system().installerBegan.Load() != 0
 		})
 		return done
 	}

@@ -76,8 +76,15 @@ func TestReadyConditionWithStaleEtcdData(t *testing.T) {
 					Views: []facts.View{{Machine: "uid-cp-1", Self: 0xa1, Leader: 0xa1, Members: facts.Of(members), Healthy: facts.Of(!tc.unhealed)}},
 				},
 				Machines: []facts.Machine{
-					{ID: "uid-cp-1", Name: "cp-1", Role: facts.ControlPlane, Approved: true, LastMember: 0xa1, Address: "192.0.2.1"},
-					{ID: "uid-cp-4", Name: "cp-4", Role: facts.ControlPlane, Approved: true, Address: "192.0.2.4"},
+					{
+						ID: "uid-cp-1", Name: "cp-1", Role: facts.ControlPlane,
+						Declared: facts.Declared{Approved: true, Address: "192.0.2.1"},
+						Recorded: facts.Recorded{LastMember: 0xa1},
+					},
+					{
+						ID: "uid-cp-4", Name: "cp-4", Role: facts.ControlPlane,
+						Declared: facts.Declared{Approved: true, Address: "192.0.2.4"},
+					},
 				},
 			}
 			if tc.role != 0 {
@@ -159,7 +166,10 @@ func TestReadyConditionWithFailedEtcd(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			mg := &v1alpha1.TalosMachine{}
 			mg.SetUID("uid-cp-4")
-			m := facts.Machine{ID: "uid-cp-4", Name: "cp-4", Role: cmp.Or(tc.role, facts.ControlPlane), Approved: true, Live: facts.Of(tc.live)}
+			m := facts.Machine{
+				ID: "uid-cp-4", Name: "cp-4", Role: cmp.Or(tc.role, facts.ControlPlane), Live: facts.Of(tc.live),
+				Declared: facts.Declared{Approved: true},
+			}
 			o := survey.Observation{Live: tc.live, Unmet: []string{"services: etcd not running"}}
 			MarkReady(mg, o, facts.Cluster{Bootstrapped: tc.begun, Machines: []facts.Machine{m}})
 			if got := mg.GetCondition(xpv2.TypeReady).Message; got != tc.want {
@@ -195,7 +205,10 @@ func TestReadyAfterBootstrap(t *testing.T) {
 				BootstrapBoot: "boot-1",
 				Restoring:     tc.restoring,
 				Machines: []facts.Machine{
-					{ID: "uid-cp-1", Role: facts.ControlPlane, Approved: true, UUID: "uuid", Joined: "uuid", Live: facts.Of(live)},
+					{
+						ID: "uid-cp-1", Role: facts.ControlPlane, Live: facts.Of(live),
+						Declared: facts.Declared{Approved: true, UUID: "uuid"}, Recorded: facts.Recorded{Joined: "uuid"},
+					},
 				},
 			})
 			if got := mg.GetCondition(xpv2.TypeReady).Message; strings.Contains(got, "is lost") != tc.wantLost {
