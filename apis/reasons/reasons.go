@@ -151,7 +151,7 @@ const (
 	RolloutStopped = "RolloutStopped"
 	// OutsideWindow means that the change waits for the next window in spec.forProvider.rollout.windows.
 	OutsideWindow = "OutsideWindow"
-	// CheckUnmet means that the change waits until all checks in spec.forProvider.rollout.checks pass.
+	// CheckUnmet means that the change waits for spec.forProvider.rollout.checks, a preflight check, or the checkpoint of a control plane.
 	CheckUnmet = "CheckUnmet"
 	// Drifted means that the running configuration differs from the desired configuration and can be updated without a reboot.
 	Drifted = "Drifted"

@@ -111,9 +111,9 @@ func (m *fakeMachine) RemoveMember(_ context.Context, id uint64) error {
 	return m.err
 }
 
-func (m *fakeMachine) SetCheckpoint(context.Context, int64) error { return m.err }
-func (m *fakeMachine) RestartKubelet(context.Context) error       { m.addf("restart kubelet"); return m.err }
-func (m *fakeMachine) ForfeitLeadership(context.Context) error    { m.addf("forfeit"); return m.err }
+func (m *fakeMachine) SetCheckpoint(context.Context, string) error { return m.err }
+func (m *fakeMachine) RestartKubelet(context.Context) error        { m.addf("restart kubelet"); return m.err }
+func (m *fakeMachine) ForfeitLeadership(context.Context) error     { m.addf("forfeit"); return m.err }
 
 func (m *fakeMachine) Reset(_ context.Context, o talos.ResetOptions) error {
 	m.addf("reset %v", o.Wipe)

@@ -99,7 +99,7 @@ func (m *fakeMachine) BootTime(context.Context) (time.Time, error) {
 	return m.bootTime, m.asked("BootTime")
 }
 
-func (m *fakeMachine) Checkpoint(context.Context) (int64, error) { return 0, m.asked("Checkpoint") }
+func (m *fakeMachine) Checkpoint(context.Context) (string, error) { return "", m.asked("Checkpoint") }
 
 func (m *fakeMachine) Config(context.Context) (talos.Config, error) {
 	return m.config, m.asked("Config")

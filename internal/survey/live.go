@@ -97,7 +97,7 @@ func observeConfigured(ctx context.Context, id located, role facts.Role, source 
 	queryAsync(&g, &live.TalosVersion, func() (string, error) { return id.talosAPI.Version(ctx) })
 	queryAsync(&g, &live.Nodename, func() (string, error) { return id.talosAPI.Nodename(ctx) })
 	if role == facts.ControlPlane {
-		queryAsync(&g, &live.Checkpoint, func() (int64, error) { return id.talosAPI.Checkpoint(ctx) })
+		queryAsync(&g, &live.Checkpoint, func() (string, error) { return id.talosAPI.Checkpoint(ctx) })
 		g.Go(func() error { observeEtcd(ctx, id.talosAPI, &s, &live, source); return nil })
 	}
 	_ = g.Wait() // No goroutine returns an error; failed queries become unknown facts.

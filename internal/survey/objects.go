@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
@@ -195,6 +197,7 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 			f.LastSnapshot = last.TakenAt.Time
 		}
 		f.FailedChanges = o.failed
+		f.ID = meta.GetExternalName(o.cluster)
 		f.Checkpoint, f.AcceptedCheckpoint = checkpointOf(o.cluster)
 		f.Generation, f.Revision = o.cluster.GetGeneration(), spec.Revision(o.cluster)
 		f.DesiredCount = facts.Of(o.cluster.Spec.ForProvider.ControlPlane.Count)

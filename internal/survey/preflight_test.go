@@ -187,7 +187,8 @@ func TestKubernetesUpgradePreflight(t *testing.T) {
 				t.Fatal(err)
 			}
 			m, _ := f.Machine(facts.MachineID("uid-" + tc.target))
-			if got := m.AsTarget().Blocked; !strings.Contains(got, tc.want) || (tc.want == "") != (got == "") {
+			target, _ := m.Target.Get()
+			if got := target.Blocked; !strings.Contains(got, tc.want) || (tc.want == "") != (got == "") {
 				t.Errorf("Blocked: %q, want one with %q", got, tc.want)
 			}
 		})

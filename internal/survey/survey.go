@@ -38,7 +38,7 @@ type Machine interface {
 	Status(ctx context.Context) (talos.Status, error)
 	Version(ctx context.Context) (string, error)
 	BootID(ctx context.Context) (string, error)
-	Checkpoint(ctx context.Context) (int64, error)
+	Checkpoint(ctx context.Context) (string, error)
 	BootTime(ctx context.Context) (time.Time, error)
 	Nodename(ctx context.Context) (string, error)
 	Config(ctx context.Context) (talos.Config, error)

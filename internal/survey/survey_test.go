@@ -24,7 +24,6 @@ var sameFacts = cmp.Options{
 	cmpopts.EquateEmpty(),
 	cmp.AllowUnexported(
 		facts.Known[int]{}, facts.Known[facts.TargetFacts]{},
-		facts.Known[int64]{},
 		facts.Known[facts.Live]{},
 		facts.Known[facts.Node]{},
 		facts.Known[string]{},
@@ -104,11 +103,11 @@ func TestReachableCluster(t *testing.T) {
 				Nodename:      facts.Of(fmt.Sprintf("k-%d", i+1)),
 				EtcdService:   facts.Of("Running"),
 				EtcdLastEvent: "Started task etcd",
-				Checkpoint:    facts.Of[int64](0),
+				Checkpoint:    facts.Of(""),
 				Member:        facts.Of(facts.MemberID(i + 1)),
 			}),
 			Node: facts.Of(n), Volumes: facts.Of[[]facts.Volume](nil),
-			LocalVolumes: facts.NotQueried[[]facts.LocalVolume](),
+			LocalVolumes: facts.NotQueried[[]facts.LocalVolume](), Serving: facts.NotQueried[string](),
 			Declared: facts.Declared{
 				Address: "addr-" + name, Approved: true, UUID: "uuid-" + name, Hostname: name,
 				Disk: "the disk specified in its configuration",

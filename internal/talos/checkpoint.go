@@ -2,8 +2,6 @@ package talos
 
 import (
 	"context"
-	"strconv"
-	"strings"
 
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/meta"
@@ -11,37 +9,28 @@ import (
 )
 
 // The checkpoint is in a META key that Talos reserves for users. META survives a reset and an etcd restore.
-const checkpointKey, checkpointPrefix = meta.UserReserved3, "ichor:"
+const checkpointKey = meta.UserReserved3
 
-// ForeignCheckpoint means that the key holds data of a user, which must not be overwritten.
-const ForeignCheckpoint = -1
-
-// Checkpoint reads the number that SetCheckpoint has stored, or zero if there is none.
-func (c *Client) Checkpoint(ctx context.Context) (n int64, err error) {
+// Checkpoint reads the value of the key, or an empty string if there is none.
+func (c *Client) Checkpoint(ctx context.Context) (value string, err error) {
 	err = c.read(ctx, "read the checkpoint", func(ctx context.Context, at *conn) error {
 		r, err := getResource[*runtime.MetaKey](ctx, at, runtime.NamespaceName, runtime.MetaKeyType, runtime.MetaKeyTagToID(checkpointKey))
-		if err != nil {
-			return err
+		if err == nil {
+			value = r.TypedSpec().Value
 		}
-		text, isOwn := strings.CutPrefix(r.TypedSpec().Value, checkpointPrefix)
-		if n, err = strconv.ParseInt(text, 10, 64); err != nil || !isOwn {
-			n = ForeignCheckpoint
-		}
-		return nil
+		return err
 	})
 	if ClassOf(err) == NotFound {
-		return 0, nil
+		return "", nil
 	}
-	return n, err
+	return value, err
 }
 
-// SetCheckpoint stores a number on the system disk. Nothing on the machine reads it.
-func (c *Client) SetCheckpoint(ctx context.Context, n int64) error {
+// SetCheckpoint stores a value on the system disk. Talos rewrites all of META from its memory, so a call between an installation and the
+// reboot erases the tag with which Talos reverts a failed upgrade.
+func (c *Client) SetCheckpoint(ctx context.Context, value string) error {
 	return c.write(ctx, "write the checkpoint", func(ctx context.Context, at *conn) error {
-		_, err := at.machine.MetaWrite(
-			ctx,
-			&machineapi.MetaWriteRequest{Key: checkpointKey, Value: strconv.AppendInt([]byte(checkpointPrefix), n, 10)},
-		)
+		_, err := at.machine.MetaWrite(ctx, &machineapi.MetaWriteRequest{Key: checkpointKey, Value: []byte(value)})
 		return err
 	})
 }

@@ -174,7 +174,7 @@ func (e *external) nextTask(
 			return t, nil
 		}
 	}
-	if t, err := e.checkpointTask(ctx, c, f); t != nil || err != nil {
+	if t, err := e.checkpointTask(ctx, c, f, lock); t != nil || err != nil {
 		return t, err
 	}
 	return e.pkiErrorTask(ctx, c, p), nil

@@ -12,6 +12,7 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -60,7 +61,7 @@ func TestClusterPollsAreSpread(t *testing.T) {
 func TestReconcileOutlastsSurveys(t *testing.T) {
 	w := newWorld(t, importedCluster())
 	var allowed time.Duration
-	conn := &connector{with: external{uncached: w.api, hints: &requeue.Hints{}}}
+	conn := &connector{with: external{uncached: w.api, hints: &requeue.Hints{}, clock: clock.RealClock{}}}
 	conn.usage = resource.ModernTrackerFn(func(ctx context.Context, _ resource.ModernManaged) error {
 		deadline, _ := ctx.Deadline()
 		allowed = time.Until(deadline)

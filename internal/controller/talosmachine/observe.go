@@ -14,6 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/controller/talosmachine/watch"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/gate"
 	"github.com/maesh/provider-ichor/internal/decide/rollout"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/identify"
@@ -265,6 +266,9 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 	node, known := m.Node.Get()
 	e.watches.Machines.SetNodeObserved(mg.GetUID(), known)
 	status.SetCordoned(mg, step.Outcome{Observed: f})
+	if held, _ := gate.Closed(f, m, gate.Step); held != "" {
+		o.drift.Images = nil
+	}
 	config := o.drift.Config
 	o.cordoned = mg.Status.AtProvider.Cordoned
 	o.unfinished = o.cordoned || node.Outdated || o.locked || config.Last.Phase.IsOpen()

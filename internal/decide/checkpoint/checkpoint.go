@@ -10,17 +10,35 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 )
 
+const prefix = "ichor:"
+
+// Value returns the form of a checkpoint on a machine. It names the cluster, because META survives a reset.
+func Value(f facts.Cluster, at int64) string { return fmt.Sprint(prefix, f.ID, ":", at) }
+
+// storedOn returns the checkpoint of a machine. It is zero for that of another cluster, and negative if the key has data of a user.
+func storedOn(f facts.Cluster, m facts.Machine) (at int64, known bool) {
+	live, _ := m.Live.Get()
+	value, known := live.Checkpoint.Get()
+	if value != "" && !strings.HasPrefix(value, prefix) {
+		return -1, known
+	}
+	if number, isOwn := strings.CutPrefix(value, prefix+f.ID+":"); isOwn {
+		_, _ = fmt.Sscan(number, &at) // An invalid number is overwritten.
+	}
+	return at, known
+}
+
 // read returns the newest checkpoint on the control planes, and how many of them have returned theirs.
 func read(f facts.Cluster) (newest int64, known int) {
 	for _, m := range f.APIServers() {
-		live, _ := m.Live.Get()
-		if at, ok := live.Checkpoint.Get(); ok {
+		if at, ok := storedOn(f, m); ok {
 			newest, known = max(newest, at), known+1
 		}
 	}
@@ -62,26 +80,21 @@ func Next(f facts.Cluster, operations []facts.Operation) (facts.Checkpoint, []fa
 		return facts.Checkpoint{At: max(f.TakenAt.Unix(), newest+1), Inputs: inputs, HasPredecessor: newest > 0}, nil
 	}
 	return own, slices.DeleteFunc(f.APIServers(), func(m facts.Machine) bool {
-		live, _ := m.Live.Get()
-		at, ok := live.Checkpoint.Get()
-		return !ok || at < 0 || at == own.At || m.Deleting || guard.Identity(f, m.ID) != nil || guard.Policy(m, facts.Update) != nil
+		at, ok := storedOn(f, m)
+		isBusy := m.Deleting || m.Config.Unverified // A write could erase the fallback of an upgrade.
+		return !ok || at < 0 || at == own.At || isBusy || guard.Identity(f, m.ID) != nil || guard.Policy(m, facts.Update) != nil
 	})
 }
 
-// digest identifies the requested work. The end of a removal does not change it, but its cancellation does. Referenced patches have no
-// generation, so the changes that the machines have kept stand for them.
+// digest identifies the requested work. Referenced patches have no generation, so the changes that the machines have kept stand for them.
 func digest(f facts.Cluster, operations []facts.Operation) string {
 	h, kept := sha256.New(), map[string]bool{}
 	for _, m := range f.Machines {
-		if !m.Deleting {
-			kept[m.Config.Kept] = true
-			h.Write(fmt.Appendln(nil, m.ID, m.Generation, m.AllowDelete, m.Rejoin))
-		}
+		kept[m.Config.Kept] = true
+		h.Write(fmt.Appendln(nil, m.ID, m.Generation, m.Deleting, m.AllowDelete, m.Rejoin))
 	}
 	for _, o := range operations {
-		if o.Kind != "EtcdSnapshot" { // Each snapshot would otherwise be outdated at its own end.
-			h.Write(fmt.Appendln(nil, o.Name))
-		}
+		h.Write(fmt.Appendln(nil, o.Name))
 	}
 	h.Write(fmt.Appendln(nil, f.Generation, slices.Sorted(maps.Keys(kept))))
 	return fmt.Sprintf("%.8x", h.Sum(nil))

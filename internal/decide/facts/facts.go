@@ -74,6 +74,8 @@ type Cluster struct {
 	// Revision identifies the fields of the TalosCluster that determine the configuration of its machines.
 	Revision string
 
+	// ID is the Talos cluster ID, or empty if it is not recorded yet.
+	ID string
 	// Checkpoint is the record on the TalosCluster. AcceptedCheckpoint is the checkpoint of the machines that a user has accepted.
 	Checkpoint         Checkpoint
 	AcceptedCheckpoint int64
@@ -257,8 +259,8 @@ type Live struct {
 	EtcdLastEvent string
 	// InstallError is the error that keeps Talos 1.14 or later from installing, or empty. It is only displayed.
 	InstallError string
-	// Checkpoint is read from control planes only. It is zero if the machine has none, and negative if its META key has other data.
-	Checkpoint Known[int64]
+	// Checkpoint is read from control planes only. It is empty if the machine has none.
+	Checkpoint Known[string]
 	// Member is the member ID that the etcd on this machine reports. It is unknown if that etcd does not respond.
 	Member Known[MemberID]
 }

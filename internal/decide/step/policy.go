@@ -9,8 +9,8 @@ import (
 )
 
 // unrestricted are the steps that need no access to the machine. They undo the provider's own cordon, or write only to the management
-// cluster at the end of a removal or of a rotation phase.
-var unrestricted = []Step{Uncordon, Release, Rotate}
+// cluster at the end of a removal.
+var unrestricted = []Step{Uncordon, Release}
 
 // EnforcePolicy replaces a step if a gate stops all steps, or if the TalosMachine does not grant the access that the workflow needs. The
 // runner applies it to the decisions of every workflow.
@@ -22,6 +22,9 @@ func EnforcePolicy(f facts.Cluster, d Decision, access facts.Access) Decision {
 	m, _ := f.Machine(a.Machine)
 	if wait := NewTarget(f, m).WaitAtGate(gate.Step); wait != nil {
 		return NewTarget(f, m).SetLockAction(wait, m.Record != nil || m.Config.Unverified, false)
+	}
+	if a.Step == Rotate { // It writes only to the PKI Secret.
+		return d
 	}
 	refusal := guard.Policy(m, access)
 	if refusal == nil && (a.Step == RemoveMember || a.Step == RemoveLostMember) {

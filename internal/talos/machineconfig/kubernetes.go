@@ -95,7 +95,7 @@ func (c *Config) KubeletVersion() string { return versionOf(c.images[0]) }
 func NextImages(desired, running *Config) (pods, kubelet []string) {
 	to, from := desired.images, running.images
 	if to[0] != from[0] {
-		kubelet = to[:1]
+		kubelet = []string{to[0]}
 	}
 	for i := 1; i < len(components)-1; i++ { // Skip the last component, kube-proxy, which is a regular pod.
 		if to[i] != "" && to[i] != from[i] {

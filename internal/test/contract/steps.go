@@ -2,8 +2,8 @@ package contract
 
 import (
 	"bytes"
+	"cmp"
 	"context"
-	"fmt"
 	"io"
 	"time"
 
@@ -133,12 +133,12 @@ func (s *Suite) observeBootEntry(when string, m *machine) action {
 
 func (s *Suite) storeCheckpoint(m *machine) action {
 	read := func(c *talos.Client, ctx context.Context) (string, error) {
-		n, err := c.Checkpoint(ctx)
-		return fmt.Sprint(n), err
+		value, err := c.Checkpoint(ctx)
+		return cmp.Or(value, "0"), err
 	}
 	return sequence(
 		s.query("Checkpoint, before the first write", m, read),
-		s.call("SetCheckpoint", m, func(c *talos.Client, ctx context.Context) error { return c.SetCheckpoint(ctx, 7) }),
+		s.call("SetCheckpoint", m, func(c *talos.Client, ctx context.Context) error { return c.SetCheckpoint(ctx, "7") }),
 		s.query(ResourcePrefix+runtime.MetaKeyType, m, read),
 	)
 }

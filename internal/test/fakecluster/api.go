@@ -129,9 +129,14 @@ func (a API) read(op string) (s kit.State, err error) {
 	return s, err
 }
 
-// SetCheckpoint stores a number, which survives a reset. It is not recorded as a change of the machine.
-func (a API) SetCheckpoint(_ context.Context, n int64) error {
-	return a.call("SetCheckpoint", func() error { a.m.checkpoint = n; return nil })
+// SetCheckpoint stores a value, which survives a reset. It is not recorded as a change of the machine.
+func (a API) SetCheckpoint(_ context.Context, value string) error {
+	return a.call("SetCheckpoint", func() error {
+		if a.m.checkpoint = value; a.m.isInstalled {
+			a.m.cluster.Violatedf("a META write has erased the upgrade fallback of %s", a.m.Name)
+		}
+		return nil
+	})
 }
 
 // Close does nothing. An API stays with the machine that had the address when it was created, as a session does.

@@ -25,7 +25,7 @@ const (
 // A Machine holds the state and the injected faults of one machine.
 type Machine struct {
 	bootTime   time.Time
-	checkpoint int64
+	checkpoint string
 
 	cluster *Cluster
 

@@ -13,8 +13,8 @@ type State struct {
 	HardwareAddresses      []string
 	// BootTime is when the machine has booted.
 	BootTime time.Time
-	// Checkpoint is the number in its META key.
-	Checkpoint int64
+	// Checkpoint is the value of its META key.
+	Checkpoint string
 	// Version of Talos, and the Image that it runs.
 	Version string
 	Image   talos.Image
@@ -75,7 +75,7 @@ func (a Answers) Status(context.Context) (talos.Status, error) {
 }
 
 // Checkpoint returns the stored checkpoint.
-func (a Answers) Checkpoint(context.Context) (int64, error) {
+func (a Answers) Checkpoint(context.Context) (string, error) {
 	s, err := a.Ask("Checkpoint")
 	return s.Checkpoint, err
 }

@@ -4,6 +4,7 @@ package status
 
 import (
 	"slices"
+	"strings"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
@@ -17,8 +18,9 @@ import (
 
 // SetCondition sets a condition at the current generation. For ConfigApplied, it also sets the fields that other machines depend on.
 func SetCondition(mg *v1alpha1.TalosMachine, t xpv2.ConditionType, s corev1.ConditionStatus, r xpv2.ConditionReason, message string) {
-	if r == reasons.ConfigUnknown && mg.KeyRecord().Failed {
-		message += ". The machine may not boot again, because an encryption key of its volume STATE has failed"
+	const warning = "may not boot again"
+	if t == v1alpha1.TypeConfigApplied && mg.KeyRecord().Failed && r != reasons.DiskLost && !strings.Contains(message, warning) {
+		message += ". The machine " + warning + ", because an encryption key of its volume STATE has failed"
 	}
 	condition := conditions.New(t, s, r, message)
 	if c := &mg.Status.AtProvider.Config; t == v1alpha1.TypeConfigApplied {
