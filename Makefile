@@ -96,6 +96,8 @@ NOT_UNIT       = ./internal/webhook $(addprefix ./internal/test/,advice model mi
 # Packages that run with the race detector, the slowest first. The race parts of make slow run the slower concurrent packages.
 CONCURRENT     = ./internal/test/faults ./internal/webhook ./internal/survey ./internal/controller ./internal/act ./internal/connect \
                  ./internal/disruption ./internal/snapshotstore ./internal/talos $(filter ./internal/kube/% %/watch,$(PACKAGES))
+# Packages whose tests check only the labs. The parts race-labs and race-simulator run them.
+LABS           = $(filter-out %/lab/crossplane,$(filter ./internal/test/lab% ./internal/test/simulator%,$(PACKAGES)))
 # Packages that only compute and have no deadlines.
 CPU_BOUND      = $(addprefix ./internal/test/,model advice arch) ./internal/xpkg ./hack/release $(filter ./internal/decide/%,$(PACKAGES))
 
@@ -114,7 +116,8 @@ test-with-deadlines:
 	@status=0; $(MAKE) --no-print-directory test-suites || status=$$?; $(MAKE) --no-print-directory test-race && exit $$status
 
 test-suites:
-	@$(TEST) -p $(TEST_PARALLEL) -skip $(SWEEPS) ./internal/test/misuse $(filter-out $(CONCURRENT) $(CPU_BOUND),$(PACKAGES))
+	@$(TEST) -p $(TEST_PARALLEL) -skip $(SWEEPS) ./internal/test/misuse $(filter-out $(CONCURRENT) $(CPU_BOUND) $(LABS),$(PACKAGES))
+	@$(TEST) -run '^TestContract$$' ./internal/test/simulator
 
 test-race:
 	@$(TEST_RACE) -p $(TEST_PARALLEL) $(CONCURRENT)

@@ -40,6 +40,7 @@ func Parts() []Part {
 		race("controllers", "./internal/controller/talosmachine", "./internal/controller/taloscluster", "./internal/controller/talosoperation",
 			"./internal/controller/talosinventory", "./internal/ichorctl/...", "./cmd/provider"),
 		race("simulator", "./internal/test/simulator/..."),
+		race("labs", "./internal/test/lab/..."),
 		race("misuse", "./internal/test/misuse"),
 		inProve(kill("removal", "removal", "worker")),
 		kill("rollout", "rollout", "reboot", "operation", "shutdown"),
