@@ -18,7 +18,7 @@ import (
 
 // checkpointTask returns a task that records a new checkpoint or writes the recorded one to the control planes, or nil.
 func (e *external) checkpointTask(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster, lock *clusterlock.Info) (task, error) {
-	operations, err := survey.Operations(ctx, e.kube, name(c), nil)
+	operations, err := survey.Operations(ctx, e.uncached, name(c), nil)
 	next, behind := checkpoint.Next(f, operations)
 	// The facts may be too old to show that the holder of the lock has started an upgrade.
 	behind = slices.DeleteFunc(behind, func(m facts.Machine) bool { return lock != nil && lock.Holder.Name == m.Name })
