@@ -74,8 +74,12 @@ func newJob(kube kubernetes.Interface) (Job, *ledger) {
 			Change:  Change{Config: []byte("config"), Before: []byte("before"), Record: v1alpha1.ChangeRecord{Change: "c1"}, TryFor: time.Minute},
 		},
 		Facts: facts.Cluster{
-			Machines: []facts.Machine{machine, {ID: "uid-2", Declared: facts.Declared{UUID: uuid, Address: "192.0.2.2"}}, {ID: "uid-3", Declared: facts.Declared{UUID: uuid, Address: "192.0.2.3"}}},
-			Etcd:     facts.Etcd{Views: []facts.View{voter("uid-1"), voter("uid-2"), voter("uid-3")}},
+			Machines: []facts.Machine{
+				machine,
+				{ID: "uid-2", Declared: facts.Declared{UUID: uuid, Address: "192.0.2.2"}},
+				{ID: "uid-3", Declared: facts.Declared{UUID: uuid, Address: "192.0.2.3"}},
+			},
+			Etcd: facts.Etcd{Views: []facts.View{voter("uid-1"), voter("uid-2"), voter("uid-3")}},
 		},
 	}, l
 }

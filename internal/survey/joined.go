@@ -7,8 +7,8 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// joinedUUID returns the UUID that was recorded when the machine was last observed as a cluster member. The annotation is saved only with the
-// policy LateInitialize, so it also infers membership from the status: only a member has an etcd member ID or a Node with addresses.
+// joinedUUID returns the UUID that was recorded when the machine was last observed as a cluster member. The annotation is saved only with
+// the policy LateInitialize, so it also infers membership from the status: only a member has an etcd member ID or a Node with addresses.
 func joinedUUID(m *v1alpha1.TalosMachine) string {
 	at := m.Status.AtProvider
 	seen := len(at.Addresses) > 0 || (at.Etcd != nil && at.Etcd.MemberID != "")

@@ -71,7 +71,12 @@ func TestKubernetesUpgrade(t *testing.T) {
 		},
 	}
 	machines := []facts.Machine{
-		{Name: "cp-1", Role: facts.ControlPlane, Declared: facts.Declared{Address: "192.0.2.1"}}, {Name: "w-1", Role: facts.Worker, Declared: facts.Declared{Address: "192.0.2.2"}},
+		{
+			Name:     "cp-1",
+			Role:     facts.ControlPlane,
+			Declared: facts.Declared{Address: "192.0.2.1"},
+		},
+		{Name: "w-1", Role: facts.Worker, Declared: facts.Declared{Address: "192.0.2.2"}},
 		{Name: "w-2", Role: facts.Worker, Declared: facts.Declared{Address: "192.0.2.3"}},
 	}
 	for name, tc := range cases {
@@ -111,7 +116,12 @@ func TestUnknownUpgrade(t *testing.T) {
 	} {
 		a := &fakeAccess{configured: map[string]*fakeMachine{"192.0.2.1": tc.cp, "192.0.2.2": tc.worker}, kubeErr: tc.kube}
 		got, err := removedFeatures(t.Context(), a, []facts.Machine{
-			{Name: "cp-1", Role: facts.ControlPlane, Declared: facts.Declared{Address: "192.0.2.1"}}, {Name: "w-1", Role: facts.Worker, Declared: facts.Declared{Address: "192.0.2.2"}},
+			{
+				Name:     "cp-1",
+				Role:     facts.ControlPlane,
+				Declared: facts.Declared{Address: "192.0.2.1"},
+			},
+			{Name: "w-1", Role: facts.Worker, Declared: facts.Declared{Address: "192.0.2.2"}},
 		}, "v1.35.4", "v1.36.1")
 		if err == nil || got != nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: got %q and %v, want an error that says %q", name, got, err, tc.want)

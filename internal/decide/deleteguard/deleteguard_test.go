@@ -89,7 +89,10 @@ func TestDeleteOneOfTwoControlPlanes(t *testing.T) {
 	for _, tc := range cases {
 		f := facts.Cluster{DesiredCount: tc.declared}
 		for _, id := range []facts.MachineID{"a", "b"} {
-			f.Machines = append(f.Machines, facts.Machine{ID: id, Role: facts.ControlPlane, Declared: facts.Declared{Approved: true, AllowDelete: true}})
+			f.Machines = append(
+				f.Machines,
+				facts.Machine{ID: id, Role: facts.ControlPlane, Declared: facts.Declared{Approved: true, AllowDelete: true}},
+			)
 		}
 		if got := reasonOf(CheckAdmission(f, "a")); got != tc.want {
 			t.Errorf("%s got %q, want %q", tc.reason, got, tc.want)

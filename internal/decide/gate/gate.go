@@ -75,13 +75,15 @@ var gates = []gate{
 		stops:   ChangeInService,
 		reason:  reasons.OutsideWindow,
 		cause:   func(p state) string { return p.WindowClosed },
-		message: "Changes start only within spec.forProvider.rollout.windows of TalosCluster %[1]s. %[2]s. Resumes automatically when a window opens",
+		message: "Changes start only within spec.forProvider.rollout.windows of TalosCluster %[1]s. %[2]s. " +
+			"Resumes automatically when a window opens",
 	},
 	{
 		stops:   ChangeInService,
 		reason:  reasons.CheckUnmet,
 		cause:   func(p state) string { return p.UnmetCheck },
-		message: "Changes start only when spec.forProvider.rollout.checks of TalosCluster %[1]s pass: %[2]s. Resumes automatically when the checks pass",
+		message: "Changes start only when spec.forProvider.rollout.checks of TalosCluster %[1]s pass: %[2]s. " +
+			"Resumes automatically when the checks pass",
 	},
 	{
 		stops: DisruptionInService, reason: reasons.CheckUnmet, cause: func(p state) string { return p.UnmetCheck },

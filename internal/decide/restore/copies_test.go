@@ -32,7 +32,10 @@ func TestIsForeign(t *testing.T) {
 		"UnknownIDOtherName": {listed: facts.Member{ID: 2, Name: "other-1"}, want: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if got := IsForeign(facts.Machine{Declared: facts.Declared{Hostname: "cp-1"}, Recorded: facts.Recorded{LastMember: tc.last}}, []facts.Member{tc.listed}); got != tc.want {
+			if got := IsForeign(
+				facts.Machine{Declared: facts.Declared{Hostname: "cp-1"}, Recorded: facts.Recorded{LastMember: tc.last}},
+				[]facts.Member{tc.listed},
+			); got != tc.want {
 				t.Errorf("IsForeign() = %t, want %t", got, tc.want)
 			}
 		})

@@ -34,7 +34,9 @@ func TestPlan(t *testing.T) {
 	}
 	rolledBack := func(in *planInput) { in.config.Last.Phase = phase.Withdrawing }
 	pullFailed := func(in *planInput) {
-		in.config.KeepsKubernetes, in.facts.Machines = true, []facts.Machine{{Recorded: facts.Recorded{Config: facts.Config{PullFailed: "image"}}}}
+		in.config.KeepsKubernetes, in.facts.Machines = true, []facts.Machine{
+			{Recorded: facts.Recorded{Config: facts.Config{PullFailed: "image"}}},
+		}
 	}
 	failed := func(in *planInput) { in.config.Last.Why, in.last.Phase = "no space left", phase.InstallFailed }
 	installed := func(changed facts.Known[bool]) Installation {

@@ -40,7 +40,10 @@ func TestVersionRules(t *testing.T) {
 	frozen := withAPIServers(t, oldKube, newKube)
 	frozen.Machines[1].Config.Frozen = true
 	running := func(version string) Talos { return Talos{Running: facts.Of(version), Desired: current} }
-	unreachable := []facts.Machine{{Declared: facts.Declared{Approved: true}, Recorded: facts.Recorded{LastVersion: older}}, {Recorded: facts.Recorded{LastVersion: newer}}}
+	unreachable := []facts.Machine{
+		{Declared: facts.Declared{Approved: true}, Recorded: facts.Recorded{LastVersion: older}},
+		{Recorded: facts.Recorded{LastVersion: newer}},
+	}
 	for name, tc := range map[string]struct{ got, want string }{
 		"KubeletsStart":          {NextKubelets(mixed, ""), oldKube},
 		"KubeletsWaitForAll":     {NextKubelets(mixed, oldKube), ""},

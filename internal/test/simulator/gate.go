@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 )
 
@@ -142,21 +141,6 @@ func (g *gate) track(c net.Conn) net.Conn {
 	g.conns[gc] = struct{}{}
 	g.m.fleet.traffic.connections.Add(1)
 	return gc
-}
-
-// remotes are the addresses of those who are connected, sorted.
-func (g *gate) remotes() []netip.AddrPort {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-
-	out := []netip.AddrPort{}
-	for c := range g.conns {
-		if at, err := netip.ParseAddrPort(c.RemoteAddr().String()); err == nil {
-			out = append(out, at)
-		}
-	}
-	slices.SortFunc(out, netip.AddrPort.Compare)
-	return out
 }
 
 func (g *gate) dropConnections() {
