@@ -1,11 +1,9 @@
 package v1alpha1
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -98,23 +96,10 @@ func (r ChangeRecord) With() string {
 // ChangeRecord returns the last change of the machine, or an empty record if there was none. It returns an error if the record is
 // invalid, so that callers cannot mistake it for a missing record.
 func (m *TalosMachine) ChangeRecord() (ChangeRecord, error) {
-	r := ChangeRecord{}
-	text, ok := m.GetAnnotations()[AnnotationChangeRecord]
-	if !ok {
-		return r, nil
-	}
-	if err := json.Unmarshal([]byte(text), &r); err != nil {
-		return r, fmt.Errorf("cannot parse annotation %q of TalosMachine %q: %w", AnnotationChangeRecord, m.GetName(), err)
-	}
-	return r, nil
+	return readRecord[ChangeRecord](m, TalosMachineKind, AnnotationChangeRecord)
 }
 
 // SetChangeRecord stores r in the annotations of the in-memory object.
 func (m *TalosMachine) SetChangeRecord(r ChangeRecord) error {
-	text, err := json.Marshal(r)
-	if err != nil {
-		return fmt.Errorf("cannot encode the change record of TalosMachine %q: %w", m.GetName(), err)
-	}
-	meta.AddAnnotations(m, map[string]string{AnnotationChangeRecord: string(text)})
-	return nil
+	return setRecord(m, AnnotationChangeRecord, r)
 }

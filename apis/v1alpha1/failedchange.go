@@ -1,11 +1,8 @@
 package v1alpha1
 
 import (
-	"encoding/json"
-	"fmt"
 	"strings"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -46,23 +43,10 @@ func (c *TalosCluster) UpgradeHold() string {
 
 // FailedChange returns the recorded failure of a removed machine, or nil.
 func (c *TalosCluster) FailedChange() (*FailedChange, error) {
-	text, ok := c.GetAnnotations()[AnnotationFailedChange]
-	if !ok {
-		return nil, nil
-	}
-	f := &FailedChange{}
-	if err := json.Unmarshal([]byte(text), f); err != nil {
-		return nil, fmt.Errorf("cannot parse annotation %q of TalosCluster %q: %w", AnnotationFailedChange, c.GetName(), err)
-	}
-	return f, nil
+	return readRecord[*FailedChange](c, TalosClusterKind, AnnotationFailedChange)
 }
 
 // SetFailedChange stores f in the annotations of the in-memory object.
 func (c *TalosCluster) SetFailedChange(f FailedChange) error {
-	text, err := json.Marshal(f)
-	if err != nil {
-		return fmt.Errorf("cannot encode the failed change of TalosCluster %q: %w", c.GetName(), err)
-	}
-	meta.AddAnnotations(c, map[string]string{AnnotationFailedChange: string(text)})
-	return nil
+	return setRecord(c, AnnotationFailedChange, f)
 }

@@ -1,10 +1,6 @@
 package v1alpha1
 
 import (
-	"encoding/json"
-	"fmt"
-
-	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -26,19 +22,11 @@ type KeyRecord struct {
 
 // KeyRecord returns the record of the encryption keys. An invalid record counts as empty, which costs a reboot and allows nothing.
 func (m *TalosMachine) KeyRecord() KeyRecord {
-	var r KeyRecord
-	if text, ok := m.GetAnnotations()[AnnotationVolumeKeys]; !ok || json.Unmarshal([]byte(text), &r) != nil {
-		return KeyRecord{}
-	}
+	r, _ := readRecord[KeyRecord](m, TalosMachineKind, AnnotationVolumeKeys)
 	return r
 }
 
 // SetKeyRecord stores r in the annotations of the in-memory object.
 func (m *TalosMachine) SetKeyRecord(r KeyRecord) error {
-	text, err := json.Marshal(r)
-	if err != nil {
-		return fmt.Errorf("cannot encode the key record of TalosMachine %q: %w", m.GetName(), err)
-	}
-	meta.AddAnnotations(m, map[string]string{AnnotationVolumeKeys: string(text)})
-	return nil
+	return setRecord(m, AnnotationVolumeKeys, r)
 }

@@ -1,9 +1,6 @@
 package v1alpha1
 
 import (
-	"encoding/json"
-	"fmt"
-
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -20,13 +17,5 @@ type LastRestore struct {
 
 // LastRestore returns the record of the last restore. It is zero if there is none.
 func (c *TalosCluster) LastRestore() (LastRestore, error) {
-	text, ok := c.GetAnnotations()[AnnotationLastRestore]
-	if !ok {
-		return LastRestore{}, nil
-	}
-	var r LastRestore
-	if err := json.Unmarshal([]byte(text), &r); err != nil {
-		return LastRestore{}, fmt.Errorf("cannot parse annotation %q of TalosCluster %q: %w", AnnotationLastRestore, c.GetName(), err)
-	}
-	return r, nil
+	return readRecord[LastRestore](c, TalosClusterKind, AnnotationLastRestore)
 }

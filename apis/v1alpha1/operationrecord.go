@@ -1,10 +1,6 @@
 package v1alpha1
 
 import (
-	"encoding/json"
-	"fmt"
-
-	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -60,25 +56,12 @@ type RestoreRecord struct {
 // OperationRecord returns the persisted progress of the operation. It returns an error if the record is invalid, because treating it as
 // empty would repeat the operation on finished machines.
 func (o *TalosOperation) OperationRecord() (OperationRecord, error) {
-	r := OperationRecord{}
-	text, ok := o.GetAnnotations()[AnnotationOperationRecord]
-	if !ok {
-		return r, nil
-	}
-	if err := json.Unmarshal([]byte(text), &r); err != nil {
-		return r, fmt.Errorf("cannot parse annotation %q of TalosOperation %q: %w", AnnotationOperationRecord, o.GetName(), err)
-	}
-	return r, nil
+	return readRecord[OperationRecord](o, TalosOperationKind, AnnotationOperationRecord)
 }
 
 // SetOperationRecord stores r in the annotations of the in-memory object.
 func (o *TalosOperation) SetOperationRecord(r OperationRecord) error {
-	text, err := json.Marshal(r)
-	if err != nil {
-		return fmt.Errorf("cannot encode the record of TalosOperation %q: %w", o.GetName(), err)
-	}
-	meta.AddAnnotations(o, map[string]string{AnnotationOperationRecord: string(text)})
-	return nil
+	return setRecord(o, AnnotationOperationRecord, r)
 }
 
 // Turn returns the progress on the named machine, or nil if the operation has not started on it.

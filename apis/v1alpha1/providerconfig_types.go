@@ -5,7 +5,6 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
 // A ProviderConfigSpec defines settings that are shared by all clusters that use the provider config.
@@ -210,10 +209,8 @@ type ProviderConfigUsageList struct {
 // Provider config type metadata.
 var (
 	ProviderConfigKind                    = reflect.TypeFor[ProviderConfig]().Name()
-	ProviderConfigGroupKind               = schema.GroupKind{Group: Group, Kind: ProviderConfigKind}
 	ProviderConfigGroupVersionKind        = SchemeGroupVersion.WithKind(ProviderConfigKind)
 	ClusterProviderConfigKind             = reflect.TypeFor[ClusterProviderConfig]().Name()
-	ClusterProviderConfigGroupKind        = schema.GroupKind{Group: Group, Kind: ClusterProviderConfigKind}
 	ClusterProviderConfigGroupVersionKind = SchemeGroupVersion.WithKind(ClusterProviderConfigKind)
 	ProviderConfigUsageKind               = reflect.TypeFor[ProviderConfigUsage]().Name()
 	ProviderConfigUsageGroupVersionKind   = SchemeGroupVersion.WithKind(ProviderConfigUsageKind)

@@ -1,11 +1,9 @@
 package v1alpha1
 
 import (
-	"encoding/json"
 	"fmt"
 	"strconv"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -40,28 +38,19 @@ func (r *RemovalRecord) Member() (uint64, error) { return ParseMemberID(r.Member
 // RemovalRecord returns the persisted state of the removal, or nil if no removal has started. It returns an error if the record is
 // invalid, so that callers cannot mistake it for a missing record.
 func (m *TalosMachine) RemovalRecord() (*RemovalRecord, error) {
-	text, ok := m.GetAnnotations()[AnnotationRemovalRecord]
-	if !ok {
-		return nil, nil
-	}
-	r := &RemovalRecord{}
-	if err := json.Unmarshal([]byte(text), r); err != nil {
-		return nil, fmt.Errorf("cannot parse annotation %q of TalosMachine %q: %w", AnnotationRemovalRecord, m.GetName(), err)
+	r, err := readRecord[RemovalRecord](m, TalosMachineKind, AnnotationRemovalRecord)
+	if _, ok := m.GetAnnotations()[AnnotationRemovalRecord]; !ok || err != nil {
+		return nil, err
 	}
 	if _, err := r.Member(); err != nil {
 		return nil, fmt.Errorf("cannot parse annotation %q of TalosMachine %q: %w", AnnotationRemovalRecord, m.GetName(), err)
 	}
-	return r, nil
+	return &r, nil
 }
 
 // SetRemovalRecord stores r in the annotations of the in-memory object.
 func (m *TalosMachine) SetRemovalRecord(r RemovalRecord) error {
-	text, err := json.Marshal(r)
-	if err != nil {
-		return fmt.Errorf("cannot encode the removal record of TalosMachine %q: %w", m.GetName(), err)
-	}
-	meta.AddAnnotations(m, map[string]string{AnnotationRemovalRecord: string(text)})
-	return nil
+	return setRecord(m, AnnotationRemovalRecord, r)
 }
 
 // FormatMemberID formats an etcd member ID in hexadecimal, as etcdctl does. It returns an empty string for zero, which means no member.

@@ -2,11 +2,9 @@ package v1alpha1
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"time"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -197,23 +195,10 @@ type SnapshotObservation struct {
 
 // LastSnapshot returns the latest stored etcd snapshot, or nil if there is none.
 func (c *TalosCluster) LastSnapshot() (*SnapshotObservation, error) {
-	text, ok := c.GetAnnotations()[AnnotationSnapshot]
-	if !ok {
-		return nil, nil
-	}
-	s := &SnapshotObservation{}
-	if err := json.Unmarshal([]byte(text), s); err != nil {
-		return nil, fmt.Errorf("cannot parse annotation %q of TalosCluster %q: %w", AnnotationSnapshot, c.GetName(), err)
-	}
-	return s, nil
+	return readRecord[*SnapshotObservation](c, TalosClusterKind, AnnotationSnapshot)
 }
 
 // SetLastSnapshot stores s in the annotations of the in-memory object.
 func (c *TalosCluster) SetLastSnapshot(s SnapshotObservation) error {
-	text, err := json.Marshal(s)
-	if err != nil {
-		return fmt.Errorf("cannot encode the last snapshot of TalosCluster %q: %w", c.GetName(), err)
-	}
-	meta.AddAnnotations(c, map[string]string{AnnotationSnapshot: string(text)})
-	return nil
+	return setRecord(c, AnnotationSnapshot, s)
 }

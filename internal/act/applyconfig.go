@@ -253,11 +253,7 @@ func checkStillRunning(ctx context.Context, t Target, m TryConfigurer, c Change)
 }
 
 func (a *Actor) recordChange(ctx context.Context, mg *v1alpha1.TalosMachine, r v1alpha1.ChangeRecord) error {
-	after := mg.DeepCopy()
-	if err := after.SetChangeRecord(r); err != nil {
-		return err
-	}
-	if err := optimistic.Patch(ctx, a.kube, mg, after); err != nil {
+	if err := optimistic.Set(ctx, a.kube, mg, (*v1alpha1.TalosMachine).SetChangeRecord, r); err != nil {
 		return fmt.Errorf("cannot record the change of %q: %w", mg.GetName(), err)
 	}
 	return nil

@@ -67,11 +67,7 @@ func (a *Actor) markCompleted(ctx context.Context, mg *v1alpha1.TalosMachine) er
 }
 
 func (a *Actor) writeRecord(ctx context.Context, mg *v1alpha1.TalosMachine, r v1alpha1.RemovalRecord) error {
-	after := mg.DeepCopy()
-	if err := after.SetRemovalRecord(r); err != nil {
-		return err
-	}
-	if err := optimistic.Patch(ctx, a.kube, mg, after); err != nil {
+	if err := optimistic.Set(ctx, a.kube, mg, (*v1alpha1.TalosMachine).SetRemovalRecord, r); err != nil {
 		return fmt.Errorf("cannot record the removal of %q: %w", mg.GetName(), err)
 	}
 	return nil

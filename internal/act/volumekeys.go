@@ -59,11 +59,7 @@ func (a *Actor) RecordKeyFailure(ctx context.Context, mg *v1alpha1.TalosMachine,
 }
 
 func (a *Actor) recordKeys(ctx context.Context, mg *v1alpha1.TalosMachine, r v1alpha1.KeyRecord) error {
-	after := mg.DeepCopy()
-	if err := after.SetKeyRecord(r); err != nil {
-		return err
-	}
-	if err := optimistic.Patch(ctx, a.kube, mg, after); err != nil {
+	if err := optimistic.Set(ctx, a.kube, mg, (*v1alpha1.TalosMachine).SetKeyRecord, r); err != nil {
 		return fmt.Errorf("cannot record the encryption keys of %q: %w", mg.GetName(), err)
 	}
 	return nil

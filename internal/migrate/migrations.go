@@ -90,15 +90,12 @@ func repeatRotationPhase(ctx context.Context, s *stored) error {
 // recordKeyFailures moves the failure of a last encryption key from a condition to the key record.
 func recordKeyFailures(ctx context.Context, s *stored) error {
 	for _, m := range s.machines {
-		r, after := m.KeyRecord(), m.DeepCopy()
+		r := m.KeyRecord()
 		if r.Failed || m.GetCondition(v1alpha1.TypeConfigApplied).Reason != reasons.LastKeyFailed {
 			continue
 		}
 		r.Failed = true
-		if err := after.SetKeyRecord(r); err != nil {
-			return err
-		}
-		if err := optimistic.Patch(ctx, s.Kube, m, after); err != nil {
+		if err := optimistic.Set(ctx, s.Kube, m, (*v1alpha1.TalosMachine).SetKeyRecord, r); err != nil {
 			return err
 		}
 	}

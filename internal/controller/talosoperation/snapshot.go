@@ -142,11 +142,7 @@ func (p *reconcileState) finishSnapshot(
 	}
 	last, err := cluster.LastSnapshot()
 	if err != nil || last == nil || last.TakenAt.Before(&o.TakenAt) {
-		after := cluster.DeepCopy()
-		if err := after.SetLastSnapshot(o); err != nil {
-			return err
-		}
-		if err := optimistic.Patch(ctx, p.kube, cluster, after); err != nil {
+		if err := optimistic.Set(ctx, p.kube, cluster, (*v1alpha1.TalosCluster).SetLastSnapshot, o); err != nil {
 			return fmt.Errorf("cannot record the latest snapshot on TalosCluster %q: %w", cluster.GetName(), err)
 		}
 	}

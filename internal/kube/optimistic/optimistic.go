@@ -24,6 +24,15 @@ func Patch(ctx context.Context, c client.Writer, current, modified client.Object
 	return nil
 }
 
+// Set is Patch for a copy of the object on which a setter has stored a value.
+func Set[T client.Object, V any](ctx context.Context, c client.Writer, o T, set func(T, V) error, value V) error {
+	modified, _ := o.DeepCopyObject().(T)
+	if err := set(modified, value); err != nil {
+		return err
+	}
+	return Patch(ctx, c, o, modified)
+}
+
 // Annotate is Patch for annotations. An empty value removes the annotation.
 func Annotate(ctx context.Context, c client.Writer, o client.Object, annotations map[string]string) error {
 	modified, _ := o.DeepCopyObject().(client.Object)
