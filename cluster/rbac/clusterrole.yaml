@@ -56,4 +56,4 @@ rules:
   # With safe-start, the provider watches CRDs and starts each controller when its kind is activated.
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
-    verbs: [get, list, watch]
+    verbs: [list, watch]

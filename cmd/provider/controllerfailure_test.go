@@ -6,32 +6,23 @@ import (
 	"testing"
 	"time"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/test"
-	authorizationv1 "k8s.io/api/authorization/v1"
 	"k8s.io/client-go/rest"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/controller"
 	"github.com/maesh/provider-ichor/internal/test/kit/product"
 )
 
-// A permitted manager may watch kinds, and takes nothing more once it has an error to say so.
-type permitted struct {
+// failingManager rejects each runnable while err is set.
+type failingManager struct {
 	ctrl.Manager
 	err error
 }
 
-func (p *permitted) GetClient() client.Client {
-	return &test.MockClient{MockCreate: func(_ context.Context, o client.Object, _ ...client.CreateOption) error {
-		o.(*authorizationv1.SelfSubjectAccessReview).Status.Allowed = true //nolint:forcetypeassert // Nothing else is created before the start.
-		return nil
-	}}
-}
-
-func (p *permitted) Add(r manager.Runnable) error {
+func (p *failingManager) Add(r manager.Runnable) error {
 	if p.err != nil {
 		return p.err
 	}
@@ -45,9 +36,9 @@ func TestLateControllerFailureStopsProvider(t *testing.T) {
 	idle := product.Manager(t, &rest.Config{Host: "https://127.0.0.1:1"}, func(o *ctrl.Options) {
 		o.Cache = cache.Options{} // It would ask the API server for its kinds.
 	})
-	mgr, o := &permitted{Manager: idle}, product.Options(t, 0)
-	if err := setupControllers(ctx, mgr, o, stop); err != nil {
-		t.Fatalf("setupControllers(...): %v", err)
+	mgr, o := &failingManager{Manager: idle}, product.Options(t, 0)
+	if err := controller.SetupGated(mgr, o, stop); err != nil {
+		t.Fatalf("SetupGated(...): %v", err)
 	}
 	mgr.err = errors.New("it is full")
 	for name := range mgr.GetScheme().KnownTypes(v1alpha1.SchemeGroupVersion) {

@@ -45,7 +45,7 @@ func run(ctx context.Context, f *options) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	go tuneGC(ctx)
-	p, err := newProvider(ctx, f, log, stop)
+	p, err := newProvider(f, log, stop)
 	if err != nil {
 		return err
 	}

@@ -56,7 +56,7 @@ type provider struct {
 }
 
 // newProvider builds the provider without starting it. Setup errors that occur after the start are passed to failed.
-func newProvider(ctx context.Context, f *options, log logging.Logger, failed context.CancelCauseFunc) (*provider, error) {
+func newProvider(f *options, log logging.Logger, failed context.CancelCauseFunc) (*provider, error) {
 	cfg, err := restConfig(f)
 	if err != nil {
 		return nil, fmt.Errorf("cannot load the kubeconfig of the management cluster: %w", err)
@@ -78,7 +78,7 @@ func newProvider(ctx context.Context, f *options, log logging.Logger, failed con
 		return nil, err
 	}
 	options.Shard, options.ManagementCA = watched, managementCA
-	if err := setupControllers(ctx, mgr, options, failed); err != nil {
+	if err := controller.SetupGated(mgr, options, failed); err != nil {
 		options.Pool.Close()
 		return nil, err
 	}
@@ -225,19 +225,6 @@ func controllerOptions(f *options, log logging.Logger) (controller.Options, erro
 		Pace:  limiter,
 		Pool:  talos.NewPool(talos.Options{}),
 	}, nil
-}
-
-// setupControllers adds the controllers to the manager. If the provider can watch CRDs, each controller starts when its CRDs exist.
-func setupControllers(ctx context.Context, mgr ctrl.Manager, o controller.Options, failed context.CancelCauseFunc) error {
-	gated, err := canWatchCRDs(ctx, mgr.GetClient(), reviewTimeout)
-	if err != nil {
-		return err
-	}
-	if !gated {
-		o.Logger.Info("Not allowed to watch CustomResourceDefinitions: starting all controllers immediately")
-		return controller.Setup(mgr, o)
-	}
-	return controller.SetupGated(mgr, o, func(err error) { failed(err) })
 }
 
 // setupEndpoints adds the webhooks and the health and readiness checks.

@@ -40,7 +40,7 @@ spec:
             - name: package-runtime
               args:
                 - --leader-election
-              # At startup the provider waits up to 30 seconds for its RBAC permissions, and serves no probes meanwhile.
+              # The provider serves no probes until the API server has answered its first requests.
               startupProbe:
                 httpGet: {path: /healthz, port: 8081}
                 periodSeconds: 2

@@ -115,10 +115,7 @@ func setupCore(mgr ctrl.Manager, o Options, d wiring.Dependencies) error {
 	return talosmachine.Setup(mgr, o, d)
 }
 
-// Setup adds all controllers to a manager.
-func Setup(mgr ctrl.Manager, o Options) error { return SetupWith(mgr, o, networkDependencies(mgr, o)) }
-
-// SetupWith is Setup with the given dependencies.
+// SetupWith adds all controllers to a manager at once, with the given dependencies.
 func SetupWith(mgr ctrl.Manager, o Options, d wiring.Dependencies) error {
 	for _, g := range groups() {
 		if err := g.setup(mgr, o, d); err != nil {
@@ -128,12 +125,14 @@ func SetupWith(mgr ctrl.Manager, o Options, d wiring.Dependencies) error {
 	return nil
 }
 
-// SetupGated is Setup for Crossplane's safe start: it adds each group when its kinds are activated, and reports errors to failed.
+// SetupGated implements Crossplane's safe start: it adds each group of controllers when its kinds are activated, and passes errors to failed.
 func SetupGated(mgr ctrl.Manager, o Options, failed func(error)) error {
 	if err := customresourcesgate.Setup(mgr, controller.Options{Logger: o.Logger, Gate: o.Gate, MaxConcurrentReconciles: 1}); err != nil {
 		return fmt.Errorf("cannot watch the CRDs of the provider: %w", err)
 	}
-	d := networkDependencies(mgr, o)
+	connector := connect.New(mgr.GetAPIReader(), o.Pool, o.Clock)
+	surveyor := survey.New(mgr.GetAPIReader(), connector, o.Clock)
+	d := NewDependencies(mgr, o, connector, surveyor, wiring.NewOpener(connector, surveyor))
 	for _, g := range groups() {
 		o.Gate.Register(func() {
 			if err := g.setup(mgr, o, d); err != nil {
@@ -142,12 +141,6 @@ func SetupGated(mgr ctrl.Manager, o Options, failed func(error)) error {
 		}, g.kinds...)
 	}
 	return nil
-}
-
-func networkDependencies(mgr ctrl.Manager, o Options) wiring.Dependencies {
-	connector := connect.New(mgr.GetAPIReader(), o.Pool, o.Clock)
-	surveyor := survey.New(mgr.GetAPIReader(), connector, o.Clock)
-	return NewDependencies(mgr, o, connector, surveyor, wiring.NewOpener(connector, surveyor))
 }
 
 // NewDependencies creates the cluster locks and connects the survey cache to the manager's cache.

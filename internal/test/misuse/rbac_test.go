@@ -114,10 +114,8 @@ func (w *world) expectLeastPrivilege() {
 	if len(forbidden) > 0 {
 		w.t.Errorf("the role does not grant what the provider needs: %q", forbidden)
 	}
-	// Before it watches for kinds, the provider's command asks whether it may do this to them as well.
-	want := append(used, "get customresourcedefinitions.apiextensions.k8s.io")
 	// Only the topology webhook reads classes, and this suite has no topologies. internal/webhook tests that read with the same role.
-	want = append(want, "get talosmachineclasses."+v1alpha1.Group)
+	want := append(used, "get talosmachineclasses."+v1alpha1.Group)
 	for _, p := range used {
 		if what, watched := strings.CutPrefix(p, "watch "); watched {
 			want = append(want, "list "+what) // API servers that do not stream lists are asked for them.
