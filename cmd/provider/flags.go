@@ -20,7 +20,6 @@ type options struct {
 
 	leaderElection   bool
 	watched          string
-	namespaceShard   string
 	ring             string
 	maxReconcileRate int
 	sync             time.Duration
@@ -46,9 +45,6 @@ const (
 	helpLeaderElection = "Use leader election, so that only one replica reconciles at a time."
 	helpLabelSelector  = "Label selector for the TalosClusters that this replica reconciles, including their related objects, such " +
 		"as shard=a. Another replica must select the remaining clusters, such as '!shard'. Defaults to all clusters."
-	helpNamespaceShard = "Shard of namespaces that this replica reconciles, by a hash of the namespace name. For example, 2/3 is the " +
-		"second of three shards, and other replicas must use 1/3 and 3/3. Cannot be combined with --watch-label-selector or " +
-		"--controller-ring."
 	helpRing = "Name of the kubernetes-controller-sharding ControllerRing that distributes TalosClusters across all replicas with " +
 		"this flag. Replaces --watch-label-selector and --leader-election."
 	helpSync = "Interval at which the cache resyncs all objects, even if they have not changed."
@@ -80,7 +76,6 @@ func parse(args []string, lookup func(string) string) (*options, error) {
 	app.Flag("debug", helpDebug).Short('d').BoolVar(&f.debug)
 	app.Flag("leader-election", helpLeaderElection).Short('l').Default("true").Envar("LEADER_ELECTION").BoolVar(&f.leaderElection)
 	app.Flag("watch-label-selector", helpLabelSelector).StringVar(&f.watched)
-	app.Flag("watch-namespace-shard", helpNamespaceShard).StringVar(&f.namespaceShard)
 	app.Flag("controller-ring", helpRing).StringVar(&f.ring)
 	app.Flag("sync", helpSync).Short('s').Default("1h").DurationVar(&f.sync)
 	app.Flag("poll", helpPoll).Default("1m").DurationVar(&f.poll)

@@ -102,13 +102,6 @@ func TestShardOf(t *testing.T) {
 		"NoSelector":  {flags: options{watched: "=a"}, wantErr: "--watch-label-selector"},
 		"Both":        {flags: options{watched: "shard=a", ring: "ichor", namespace: "crossplane-system"}, wantErr: "--watch-label-selector"},
 		"NoNamespace": {flags: options{ring: "ichor"}, wantErr: "--namespace"},
-
-		"Namespaces":          {flags: options{namespaceShard: "2/3"}},
-		"NoSuchPart":          {flags: options{namespaceShard: "4/3"}, wantErr: "--watch-namespace-shard"},
-		"CountedFromZero":     {flags: options{namespaceShard: "0/3"}, wantErr: "1/n"},
-		"OfHowMany":           {flags: options{namespaceShard: "2"}, wantErr: "2/3"},
-		"NamespacesAndLabels": {flags: options{namespaceShard: "2/3", watched: "shard=a"}, wantErr: "--watch-label-selector"},
-		"NamespacesAndRing":   {flags: options{namespaceShard: "2/3", ring: "ichor", namespace: "default"}, wantErr: "--controller-ring"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, err := shardOf(&tc.flags)

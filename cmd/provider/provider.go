@@ -91,16 +91,6 @@ func newProvider(f *options, log logging.Logger, failed context.CancelCauseFunc)
 
 // shardOf returns the shard of clusters that this replica reconciles.
 func shardOf(f *options) (shard.Shard, error) {
-	if f.namespaceShard != "" {
-		if f.watched != "" || f.ring != "" {
-			return shard.Shard{}, errors.New("--watch-namespace-shard cannot be combined with --watch-label-selector or --controller-ring")
-		}
-		s, err := shard.OfNamespaces(f.namespaceShard)
-		if err != nil {
-			return s, fmt.Errorf("cannot read --watch-namespace-shard=%q: %w", f.namespaceShard, err)
-		}
-		return s, nil
-	}
 	if f.ring == "" {
 		s, err := shard.Parse(f.watched)
 		if err != nil {
@@ -152,9 +142,6 @@ func newManager(cfg *rest.Config, f *options, watched shard.Shard) (ctrl.Manager
 	}
 	caches, err := controller.CacheOptions(&f.sync)
 	if err != nil {
-		return nil, err
-	}
-	if err := watched.RestrictCache(cfg, &caches); err != nil {
 		return nil, err
 	}
 	lease, renew := leaseDuration, renewDeadline

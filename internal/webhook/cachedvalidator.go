@@ -70,8 +70,7 @@ func (g *cachedValidator) ValidateUpdate(ctx context.Context, before, m *v1alpha
 	return g.Validator.ValidateUpdate(ctx, before, m)
 }
 
-// fallbackReader reads from the cache, and from the API server on a cache miss. New objects and clusters in the namespaces of other
-// replicas are not cached.
+// fallbackReader reads from the cache, and from the API server on a cache miss. A new object may not be cached yet.
 type fallbackReader struct {
 	*survey.Indexed
 

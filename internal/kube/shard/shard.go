@@ -27,9 +27,7 @@ type part struct {
 	selector labels.Selector
 	// ring assigns the clusters. It is nil if an administrator assigns them.
 	ring *ring
-	// namespaces replaces the label selector if it is not nil.
-	namespaces *hashRange
-	work       tracker
+	work tracker
 }
 
 // Parse returns the shard for a TalosCluster label selector. An empty selector selects all clusters.
@@ -47,11 +45,7 @@ func (s Shard) Suffix() string {
 		return ""
 	}
 	const enough = 4 // bytes
-	picks := s.selector.String()
-	if s.namespaces != nil {
-		picks = s.namespaces.selector()
-	}
-	sum := sha256.Sum256([]byte(picks))
+	sum := sha256.Sum256([]byte(s.selector.String()))
 	return "-" + hex.EncodeToString(sum[:enough])
 }
 
@@ -94,7 +88,7 @@ func (s Shard) releaseObject(o client.Object) reconcile.Result {
 }
 
 // Has reports whether an object belongs to a cluster in the shard. An object without a cluster, such as a machine whose cluster was
-// deleted, is assigned by its own labels or namespace. In a ring, the first replica owns such objects.
+// deleted, is assigned by its own labels. In a ring, the first replica owns such objects.
 func (s Shard) Has(ctx context.Context, kube client.Client, o client.Object) (bool, error) {
 	return s.has(ctx, kube, o, func() (bool, error) { return s.ring.isFirst(ctx, kube) })
 }
@@ -103,9 +97,6 @@ func (s Shard) Has(ctx context.Context, kube client.Client, o client.Object) (bo
 func (s Shard) has(ctx context.Context, kube client.Client, o client.Object, first func() (bool, error)) (bool, error) {
 	if s.part == nil {
 		return true, nil
-	}
-	if s.namespaces != nil {
-		return s.namespaces.has(o.GetNamespace()), nil
 	}
 	c, isCluster := o.(*v1alpha1.TalosCluster)
 	if key := clusterOf(o); !isCluster && key.Name != "" {

@@ -3,7 +3,6 @@ package shard
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"testing"
 
@@ -148,33 +147,11 @@ func TestRing(t *testing.T) {
 func TestLeaseNameSuffix(t *testing.T) {
 	a, _ := Parse(label + "=a")
 	b, _ := Parse(label + "=b")
-	first, _ := OfNamespaces("1/2")
-	second, _ := OfNamespaces("2/2")
-	all := []string{Shard{}.Suffix(), a.Suffix(), b.Suffix(), first.Suffix(), second.Suffix()}
+	all := []string{Shard{}.Suffix(), a.Suffix(), b.Suffix()}
 	if all[0] != "" || len(slices.Compact(slices.Sorted(slices.Values(all)))) != len(all) {
-		t.Errorf("the Leases of all, of two labels and of two parts of the namespaces end with %q", all)
+		t.Errorf("Lease suffixes without a selector and with two selectors: %q", all)
 	}
 	if _, err := Parse("=a"); err == nil {
 		t.Error("a selector without a label is taken")
-	}
-}
-
-// TestNamespaceShardsCoverHashRange: no hash is left out, and none is in two parts. Its namespaces would have no replica, or two.
-func TestNamespaceShardsCoverHashRange(t *testing.T) {
-	for n := 1; n <= 20; n++ {
-		next := uint64(0)
-		for i := 1; i <= n; i++ {
-			s, err := OfNamespaces(fmt.Sprintf("%d/%d", i, n))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if r := s.namespaces; r.first != next || r.last <= r.first {
-				t.Errorf("%d/%d has %#x to %#x, and should begin at %#x", i, n, r.first, r.last, next)
-			}
-			next = s.namespaces.last + 1
-		}
-		if next != 0 {
-			t.Errorf("of %d parts none has %#x", n, next)
-		}
 	}
 }

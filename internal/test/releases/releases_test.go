@@ -28,12 +28,12 @@ func TestInterfaces(t *testing.T) {
 	if out, err := extract.CombinedOutput(); err != nil {
 		t.Fatalf("cannot extract commit %s: %v\n%s\nUse a Git clone with the full history: git fetch --unshallow", latest, err, out)
 	}
-	t.Run("Schemas", func(t *testing.T) { checkKept(t, describeSchemas(t, old), describeSchemas(t, kit.Path())) })
+	t.Run("Schemas", func(t *testing.T) { checkKept(t, describeSchemas(t, old), describeSchemas(t, kit.Path()), nil) })
 	t.Run("Rules", func(t *testing.T) { checkRules(t, old) })
 	t.Run("Examples", func(t *testing.T) { checkExamples(t, old) })
 	for page, pattern := range referenceNames {
 		t.Run(page, func(t *testing.T) {
-			checkKept(t, namesIn(t, old, page, pattern), namesIn(t, kit.Path(), page, pattern))
+			checkKept(t, namesIn(t, old, page, pattern), namesIn(t, kit.Path(), page, pattern), removedNames[page])
 		})
 	}
 }
@@ -46,6 +46,11 @@ var referenceNames = map[string]*regexp.Regexp{
 	"conditions.md":     regexp.MustCompile("(?m)()^- `(\\w+)`"),
 }
 
+// removedNames lists the names of the latest release that were removed. The changelog has an upgrade step for each.
+var removedNames = map[string][]string{
+	"provider-flags.md": {"provider --watch-namespace-shard", "provider PROVIDER_ICHOR_WATCH_NAMESPACE_SHARD`"},
+}
+
 func namesIn(t *testing.T, dir, page string, pattern *regexp.Regexp) (names []string) {
 	t.Helper()
 	heading := ""
@@ -56,13 +61,13 @@ func namesIn(t *testing.T, dir, page string, pattern *regexp.Regexp) (names []st
 	return names
 }
 
-// checkKept fails for each name of the release that is missing now.
-func checkKept(t *testing.T, old, current []string) {
+// checkKept fails for each name of the release that is missing now, unless it is listed as removed.
+func checkKept(t *testing.T, old, current, removed []string) {
 	t.Helper()
 	if len(old) == 0 {
 		t.Fatal("nothing was found in the release")
 	}
-	checkBreaks(t, slices.DeleteFunc(slices.Clone(old), func(name string) bool { return slices.Contains(current, name) }), nil)
+	checkBreaks(t, slices.DeleteFunc(slices.Clone(old), func(name string) bool { return slices.Contains(current, name) }), removed)
 }
 
 // checkBreaks fails for each break that is not known, and for each known break that no longer exists.
