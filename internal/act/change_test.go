@@ -68,15 +68,11 @@ func TestChangeRecord(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			a, c := newRecorded(t)
-			j, l := newJob(nil)
+			j, l := newJob(t, nil)
 			j.Object = stored(t, c)
 			j.Object.Spec.ForProvider.Address = "192.0.2.1"
-			j.Clients = fakeClients{ledger: l, errs: map[string]error{"192.0.2.1": tc.err}}
+			j.Clients = fakeClients{t: t, ledger: l, err: tc.err}
 			j.Change.Record = tc.change
-			if tc.step == step.Confirm {
-				j.Change.Runs = j.Change.Config
-				j.Clients = oneMachine{j.Clients, &fakeMachine{ledger: l, uuid: uuid, runs: j.Change.Runs, err: tc.err}}
-			}
 			if err := a.recordChange(t.Context(), j.Object, tc.before); err != nil {
 				t.Fatal(err)
 			}
@@ -94,7 +90,7 @@ func TestChangeRecord(t *testing.T) {
 // TestConfirmRequiresActiveConfig: a machine that has gone back since it was compared works as well, but not with what would be confirmed.
 func TestConfirmRequiresActiveConfig(t *testing.T) {
 	a, c := newRecorded(t)
-	j, l := newJob(nil)
+	j, l := newJob(t, nil)
 	j.Object = stored(t, c)
 	j.Object.Spec.ForProvider.Address = "192.0.2.1"
 	j.Change.Runs = []byte("what it tried")
@@ -110,7 +106,7 @@ func TestConfirmRequiresActiveConfig(t *testing.T) {
 // oneMachine returns the same machine for every address.
 type oneMachine struct {
 	Clients
-	machine *fakeMachine
+	machine testMachine
 }
 
 func (c oneMachine) Session(string) Session { return c.machine }
@@ -134,14 +130,17 @@ func TestConfirmIsVerified(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, c := newRecorded(t)
-			j, l := newJob(nil)
-			m := &fakeMachine{ledger: l, uuid: uuid, runs: config, losesConfig: tc.losesConfig}
+			j, l := newJob(t, nil)
+			m := newMachine(t, l, nil)
+			m.state.Active, m.state.Persistent = config, nil
+			m.state.Fault = func(string) (bool, error) { return !tc.losesConfig, nil }
+			m.state.HideDiskConfig()
 			j.Object, j.Clients, j.Change = stored(t, c), oneMachine{j.Clients, m}, Change{Config: config, Runs: config}
 			if err := a.recordChange(t.Context(), j.Object, tc.before); err != nil {
 				t.Fatal(err)
 			}
-			if err := a.Do(t.Context(), j, grant(step.Confirm)); (err != nil) != tc.losesConfig || (m.saved == nil) != tc.losesConfig {
-				t.Errorf("error %v, saved %q", err, m.saved)
+			if err := a.Do(t.Context(), j, grant(step.Confirm)); (err != nil) != tc.losesConfig || (m.state.Persistent == nil) != tc.losesConfig {
+				t.Errorf("error %v, saved %q", err, m.state.Persistent)
 			}
 			got, err := stored(t, c).ChangeRecord()
 			if diff := cmp.Diff(tc.want, got); diff != "" || err != nil {

@@ -26,19 +26,20 @@ import (
 type fakeClients struct {
 	Clients
 	*ledger
-	// errs are what the machine at each address answers.
-	errs map[string]error
+	t *testing.T
+	// err is the result of each changing call.
+	err  error
 	kube kubernetes.Interface
 }
 
 func (d fakeClients) Session(address string) Session {
 	d.addf("open %s", address)
-	return &fakeMachine{ledger: d.ledger, uuid: uuid, err: d.errs[address]}
+	return newMachine(d.t, d.ledger, d.err)
 }
 
 func (d fakeClients) MaintenanceSession(address, _ string) MaintenanceSession {
 	d.addf("open %s in maintenance", address)
-	return &fakeMachine{ledger: d.ledger, uuid: uuid, err: d.errs[address]}
+	return newMachine(d.t, d.ledger, d.err).inMaintenance()
 }
 
 func (d fakeClients) Kubernetes() (kubernetes.Interface, error) {
@@ -51,7 +52,7 @@ func (d fakeClients) Kubernetes() (kubernetes.Interface, error) {
 func (fakeClients) Objects() (dynamic.Interface, error) { return nil, errBoom }
 
 // newJob is a job on the first of three control planes, and the ledger of all that is done in it.
-func newJob(kube kubernetes.Interface) (Job, *ledger) {
+func newJob(t *testing.T, kube kubernetes.Interface) (Job, *ledger) {
 	l := &ledger{}
 	voter := func(id facts.MachineID) facts.View { return facts.View{Machine: id, Healthy: facts.Of(true)} }
 	machine := facts.Machine{
@@ -69,9 +70,12 @@ func newJob(kube kubernetes.Interface) (Job, *ledger) {
 		Lock:   &fakeLock{ledger: l},
 		Target: machine,
 		Inputs: Inputs{
-			Clients: fakeClients{ledger: l, kube: kube},
+			Clients: fakeClients{t: t, ledger: l, kube: kube},
 			Object:  object,
-			Change:  Change{Config: []byte("config"), Before: []byte("before"), Record: v1alpha1.ChangeRecord{Change: "c1"}, TryFor: time.Minute},
+			Change: Change{
+				Config: []byte("config"), Before: []byte("before"), Runs: []byte("config"),
+				Record: v1alpha1.ChangeRecord{Change: "c1"}, TryFor: time.Minute,
+			},
 		},
 		Facts: facts.Cluster{
 			Machines: []facts.Machine{
@@ -100,22 +104,22 @@ func sent(l *ledger) []string {
 // TestStepsReachTheirMachine: each decided step becomes the one call that it names, to the machine that it is for.
 func TestStepsReachTheirMachine(t *testing.T) {
 	cases := map[step.Step][]string{
-		step.Try:              {"open 192.0.2.1", "try config for 1m0s"},
-		step.Confirm:          {"open 192.0.2.1", "apply config 2"},
-		step.Revert:           {"open 192.0.2.1", "apply before 2"},
-		step.Stage:            {"open 192.0.2.1", "apply config 3"},
-		step.MoveVirtualIP:    {"open 192.0.2.1", "restart kubelet"},
-		step.MoveLeadership:   {"open 192.0.2.1", "forfeit"},
-		step.LeaveEtcd:        {"open 192.0.2.1", "leave"},
-		step.RemoveMember:     {"open 192.0.2.2", "remove member a1"},
-		step.RemoveLostMember: {"open 192.0.2.1 in maintenance", "open 192.0.2.2", "remove member a1"},
-		step.Reboot:           {"open 192.0.2.1", "reboot"},
-		step.Reset:            {"open 192.0.2.1", "reset [STATE EPHEMERAL CRI KUBELET LOG ETCD u-data]"},
+		step.Try:              {"open 192.0.2.1", "TryConfig config 1m0s"},
+		step.Confirm:          {"open 192.0.2.1", "ApplyConfig(2) config"},
+		step.Revert:           {"open 192.0.2.1", "ApplyConfig(2) before"},
+		step.Stage:            {"open 192.0.2.1", "ApplyConfig(3) config"},
+		step.MoveVirtualIP:    {"open 192.0.2.1", "RestartKubelet"},
+		step.MoveLeadership:   {"open 192.0.2.1", "ForfeitLeadership"},
+		step.LeaveEtcd:        {"open 192.0.2.1", "LeaveEtcd"},
+		step.RemoveMember:     {"open 192.0.2.2", "RemoveMember(a1)"},
+		step.RemoveLostMember: {"open 192.0.2.1 in maintenance", "open 192.0.2.2", "RemoveMember(a1)"},
+		step.Reboot:           {"open 192.0.2.1", "Reboot"},
+		step.Reset:            {"open 192.0.2.1", "Reset STATE EPHEMERAL CRI KUBELET LOG ETCD u-data"},
 	}
 	for s, want := range cases {
 		t.Run(string(s), func(t *testing.T) {
 			a, c := newRecorded(t)
-			j, l := newJob(nil)
+			j, l := newJob(t, nil)
 			j.Object = stored(t, c)
 			j.Object.Spec.ForProvider = v1alpha1.TalosMachineParameters{Address: "192.0.2.1", Reset: v1alpha1.MachineReset{Wipe: []string{"u-data"}}}
 			d := grant(s)
@@ -131,7 +135,7 @@ func TestStepsReachTheirMachine(t *testing.T) {
 
 func TestUnknownStepsAreRefused(t *testing.T) {
 	a := newTestActor(t)
-	j, l := newJob(nil)
+	j, l := newJob(t, nil)
 	for _, s := range []step.Step{"", "Erase"} {
 		if err := a.Do(context.Background(), j, grant(s)); err == nil {
 			t.Errorf("step %q was carried out", s)
@@ -150,7 +154,7 @@ func TestMemberRemovalPeers(t *testing.T) {
 		change func(*facts.View)
 		want   []string
 	}{
-		"Healthy":   {reason: "A healthy voter is asked.", change: func(*facts.View) {}, want: []string{"open 192.0.2.2", "remove member a1"}},
+		"Healthy":   {reason: "A healthy voter is asked.", change: func(*facts.View) {}, want: []string{"open 192.0.2.2", "RemoveMember(a1)"}},
 		"Itself":    {reason: "A machine is no peer of its own.", change: func(v *facts.View) { v.Machine = target.ID }},
 		"Learner":   {reason: "A learner cannot change the members.", change: func(v *facts.View) { v.Learner = true }},
 		"Unhealthy": {reason: "A member without a leader cannot, either.", change: func(v *facts.View) { v.Healthy = facts.Of(false) }},
@@ -162,7 +166,7 @@ func TestMemberRemovalPeers(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			j, l := newJob(nil)
+			j, l := newJob(t, nil)
 			v := facts.View{Machine: "uid-2", Healthy: facts.Of(true)}
 			tc.change(&v)
 			j.Facts.Etcd.Views = []facts.View{v}
@@ -202,7 +206,7 @@ func TestTargetIsTheRecordedMachine(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			j, _ := newJob(nil)
+			j, _ := newJob(t, nil)
 			tc.change(&j.Target)
 			tc.want.Namespace = "metal"
 			if diff := cmp.Diff(tc.want, j.target()); diff != "" {
@@ -218,7 +222,7 @@ func TestDrainIsForcedOnlyIfConfigured(t *testing.T) {
 		objects := []runtime.Object{node("node-1", uuid, true, ""), pod("bare", unmanaged), pod("data", withData)}
 		k := fake.NewClientset(objects...)
 		asked := evictions(k, nil)
-		j, _ := newJob(k)
+		j, _ := newJob(t, k)
 		j.Drain = o
 		err := newTestActor(t).Do(context.Background(), j, grant(step.Drain))
 		blocked := (*DrainBlockedError)(nil)
@@ -249,7 +253,7 @@ func TestOnlyNodeStepsModifyNodes(t *testing.T) {
 // TestNodeStepsNeedTheKubernetesAPI: a step on a Node is not taken for done because its API cannot be opened.
 func TestNodeStepsNeedTheKubernetesAPI(t *testing.T) {
 	for _, s := range []step.Step{step.Cordon, step.Drain, step.Uncordon, step.DeleteNode} {
-		j, _ := newJob(nil)
+		j, _ := newJob(t, nil)
 		if err := newTestActor(t).Do(context.Background(), j, grant(s)); !errors.Is(err, errBoom) {
 			t.Errorf("%s: %v", s, err)
 		}
@@ -267,23 +271,23 @@ func (m maintenance) MaintenanceSession(string, string) MaintenanceSession { ret
 // TestFirstConfig: only a blank machine may be rebooted by its configuration, so only there Talos decides.
 func TestFirstConfig(t *testing.T) {
 	a, c := newRecorded(t)
-	apply := func(m *fakeMachine) error {
-		return a.FirstConfig(t.Context(), stored(t, c), maintenance{machine: m}, Install{UUID: uuid, Config: []byte("config")})
+	apply := func(m testMachine) error {
+		return a.FirstConfig(t.Context(), stored(t, c), maintenance{machine: m.inMaintenance()}, Install{UUID: uuid, Config: []byte("config")})
 	}
 	l, want := &ledger{}, &ledger{}
-	if err := apply(&fakeMachine{ledger: l, uuid: uuid}); err != nil {
+	if err := apply(newMachine(t, l, nil)); err != nil {
 		t.Error(err)
 	}
 	want.addf("prove")
-	want.addf("apply config %d", talos.Auto)
+	want.addf("ApplyConfig(%d) config", talos.Auto)
 	if diff := cmp.Diff(want.calls, l.calls); diff != "" {
 		t.Errorf("-want, +got:\n%s", diff)
 	}
 	l = &ledger{}
-	if err := apply(&fakeMachine{ledger: l, uuid: "another"}); err == nil || len(sent(l)) > 0 {
+	if err := apply(newMachine(t, l, nil).withUUID("another")); err == nil || len(sent(l)) > 0 {
 		t.Errorf("another machine was given the keys of the cluster: %v, %q", err, l.calls)
 	}
-	if err := apply(&fakeMachine{ledger: l, uuid: uuid, err: errBoom}); !errors.Is(err, errBoom) {
+	if err := apply(newMachine(t, l, errBoom)); !errors.Is(err, errBoom) {
 		t.Errorf("a refused configuration is taken for applied: %v", err)
 	}
 }
@@ -294,7 +298,7 @@ func TestEveryStepNeedsAnUncachedPermit(t *testing.T) {
 	for _, s := range []step.Step{
 		step.Record, step.Release, step.Uncordon, step.Install, step.RecordBoot, step.Rotate, step.Bootstrap, step.SyncManifests, step.Try, step.Reset,
 	} {
-		j, l := newJob(fake.NewClientset())
+		j, l := newJob(t, fake.NewClientset())
 		err := newTestActor(t).Do(t.Context(), j, cached.Act(s, ""))
 		if err == nil || !strings.Contains(err.Error(), "uncached survey") || len(l.calls) > 0 {
 			t.Errorf("Do(%s) with a permit from the cache: %v, calls: %q", s, err, l.calls)

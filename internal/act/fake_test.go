@@ -1,11 +1,9 @@
 package act
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"testing"
 	"time"
 
@@ -14,6 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 )
 
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -24,7 +23,7 @@ const uuid = "00000000-0000-4000-8000-0000000000ab"
 
 var by = facts.Disruption{Kind: "TalosMachine", UID: "uid-1", Purpose: "removal"}
 
-var target = Target{By: by, ID: "uid-1", Name: "cp-1", UUID: uuid, BootID: "boot-1", Node: "node-1"}
+var target = Target{By: by, ID: "uid-1", Name: "cp-1", UUID: uuid, BootID: "boot-0-of-cp-1", Node: "node-1"}
 
 // ledger records, in order, everything that was done.
 type ledger struct{ calls []string }
@@ -49,115 +48,51 @@ func (l *fakeLock) RenewWhile(ctx context.Context, fn func(context.Context) erro
 	return fn(ctx)
 }
 
-// fakeMachine records every call that would disturb a real one.
-type fakeMachine struct {
-	*ledger
-	uuid     string
-	hardware []string
-	// boot is the boot that it is in; empty is the target's.
-	boot string
-	// runs is its configuration.
-	runs []byte
-	// saved is its persistent configuration. If losesConfig is true, an apply succeeds and saves nothing.
-	saved                   []byte
-	unmodified, losesConfig bool
-	// carries is what it has for Kubernetes.
-	carries []talos.Manifest
-	// silent is the error that the machine does not prove itself with.
-	silent error
-	err    error
-	// missing is what a pull of an image answers.
-	missing error
-	// duringUpgrade, if set, is called with the context of an upgrade.
-	duringUpgrade func(context.Context)
+// testMachine is a client of the target, which is the only machine of an in-memory cluster.
+type testMachine struct {
+	fakecluster.API
+
+	cluster *fakecluster.Cluster
+	state   *fakecluster.Machine
 }
 
-func (m *fakeMachine) BootID(context.Context) (string, error) {
-	return cmp.Or(m.boot, target.BootID), nil
-}
-
-func (m *fakeMachine) System(context.Context) (talos.System, error) {
-	m.addf("prove")
-	return talos.System{UUID: m.uuid}, m.silent
-}
-
-func (m *fakeMachine) HardwareAddresses(context.Context) ([]string, error) { return m.hardware, nil }
-
-func (m *fakeMachine) ApplyConfig(_ context.Context, c []byte, mode talos.Mode) (talos.ApplyResult, error) {
-	m.addf("apply %s %d", c, mode)
-	if m.err == nil && !m.losesConfig {
-		m.saved = c
+// newMachine returns a machine that adds its changing calls and its identity checks to a ledger. If err is not nil, each changing call
+// except a pull fails with it.
+func newMachine(t *testing.T, l *ledger, err error) testMachine {
+	c := fakecluster.New(t)
+	m := c.Add(target.Name, true)
+	m.Active = []byte("config")
+	api := c.API(m.Address, false)
+	if _, err := api.ApplyConfig(t.Context(), m.Active, talos.Staged); err != nil { // This makes the configuration on disk readable.
+		t.Fatal(err)
 	}
-	return talos.ApplyResult{}, m.err
-}
-
-func (m *fakeMachine) Config(context.Context) (talos.Config, error) {
-	return talos.Config{Active: m.runs, Persistent: m.saved, Unmodified: m.unmodified}, nil
-}
-
-func (*fakeMachine) Close() {}
-
-func (m *fakeMachine) TryConfig(_ context.Context, c []byte, revertAfter time.Duration) error {
-	m.addf("try %s for %s", c, revertAfter)
-	return m.err
-}
-
-func (m *fakeMachine) Bootstrap(context.Context) error { m.addf("bootstrap"); return m.err }
-
-func (m *fakeMachine) LeaveEtcd(context.Context) error { m.addf("leave"); return m.err }
-
-func (m *fakeMachine) RemoveMember(_ context.Context, id uint64) error {
-	m.addf("remove member %x", id)
-	return m.err
-}
-
-func (m *fakeMachine) SetCheckpoint(context.Context, string) error { return m.err }
-func (m *fakeMachine) RestartKubelet(context.Context) error        { m.addf("restart kubelet"); return m.err }
-func (m *fakeMachine) ForfeitLeadership(context.Context) error     { m.addf("forfeit"); return m.err }
-
-func (m *fakeMachine) Reset(_ context.Context, o talos.ResetOptions) error {
-	m.addf("reset %v", o.Wipe)
-	return m.err
-}
-
-func (m *fakeMachine) Manifests(context.Context) ([]talos.Manifest, error) { return m.carries, m.err }
-
-func (m *fakeMachine) Reboot(context.Context, talos.RebootMode) error { m.addf("reboot"); return m.err }
-
-func (m *fakeMachine) DefaultBootEntry(context.Context) (string, error) { return "", nil }
-
-func (m *fakeMachine) Defragment(context.Context) error { m.addf("defragment"); return m.err }
-
-func (m *fakeMachine) SendSnapshot(_ context.Context, read func(to io.Writer) error) error {
-	m.addf("send snapshot")
-	return errors.Join(read(io.Discard), m.err)
-}
-
-func (m *fakeMachine) Recover(ctx context.Context) error {
-	m.addf("recover")
-	return cmp.Or(ctx.Err(), m.err)
-}
-
-func (m *fakeMachine) Shutdown(context.Context) error { m.addf("shutdown"); return m.err }
-
-func (m *fakeMachine) Rollback(context.Context) error { m.addf("roll back"); return m.err }
-
-func (m *fakeMachine) PullImage(_ context.Context, image string, _ talos.ImageStore) error {
-	m.addf("pull %s", image)
-	return m.missing
-}
-
-func (m *fakeMachine) InstallTalos(_ context.Context, image string) error {
-	m.addf("install %s", image)
-	return m.err
-}
-
-func (m *fakeMachine) UpgradeTalos(ctx context.Context, image string, _ talos.RebootMode) error {
-	if m.duringUpgrade != nil {
-		m.duringUpgrade(ctx)
+	c.Teardown, m.UUID, m.GRUB = true, uuid, true
+	m.OnChange = func(call string) { l.addf("%s", call) }
+	m.Fault = func(op string) (bool, error) {
+		if op == "PullImage" {
+			return true, nil
+		}
+		return err == nil, err
 	}
-	m.addf("upgrade %s", image)
-	return m.err
+	m.AfterCall = func(op string) bool {
+		if op == "System" {
+			l.addf("prove")
+		}
+		return false
+	}
+	return testMachine{api, c, m}
+}
+
+// inMaintenance returns the machine without its configuration.
+func (m testMachine) inMaintenance() testMachine {
+	m.state.Active, m.API = nil, m.cluster.API(m.state.Address, true)
+	return m
+}
+
+// withUUID returns the machine with another SMBIOS UUID.
+func (m testMachine) withUUID(uuid string) testMachine {
+	m.state.UUID = uuid
+	return m
 }
 
 // peersOf returns peers that must report the UUID of the target.
@@ -185,3 +120,24 @@ func permitted(id facts.MachineID, s step.Step, at time.Time) step.Act {
 }
 
 func (l *fakeLock) Begin(context.Context) error { return nil }
+
+// outlastingMachine ends the reconcile at the start of a long call, and fails the call if that has canceled it.
+type outlastingMachine struct {
+	testMachine
+
+	endReconcile func()
+}
+
+func (m outlastingMachine) UpgradeTalos(ctx context.Context, image string, mode talos.RebootMode) error {
+	if m.endReconcile(); ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return m.API.UpgradeTalos(ctx, image, mode)
+}
+
+func (m outlastingMachine) Recover(ctx context.Context) error {
+	if m.endReconcile(); ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return m.API.Recover(ctx)
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/client-go/kubernetes/fake"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/eviction"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -18,7 +19,7 @@ import (
 
 // steps are all steps that are guarded, each done to a fresh machine.
 var steps = map[string]struct {
-	do func(a *Actor, l Lock, p step.Act, m *fakeMachine) error
+	do func(a *Actor, l Lock, p step.Act, m, peer testMachine) error
 	// call is what the ledger shows once the step was carried out.
 	call string
 	// needsProof is true if the machine itself must prove which one it is.
@@ -27,76 +28,75 @@ var steps = map[string]struct {
 	irreversible bool
 }{
 	"MoveLeadership": {
-		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
+		do: func(a *Actor, l Lock, p step.Act, m, _ testMachine) error {
 			return a.moveLeadership(context.Background(), l, p, target, m)
 		},
-		call: "forfeit", needsProof: true,
+		call: "ForfeitLeadership", needsProof: true,
 	},
 	"LeaveEtcd": {
-		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
+		do: func(a *Actor, l Lock, p step.Act, m, _ testMachine) error {
 			err := a.leaveEtcd(context.Background(), l, p, target, m)
 			a.background.calls.Wait()
 			return err
 		},
-		call: "leave", needsProof: true, irreversible: true,
+		call: "LeaveEtcd", needsProof: true, irreversible: true,
 	},
 	"RemoveMember": {
-		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
-			return a.removeMember(context.Background(), l, p, target, 0xa1, peersOf(&fakeMachine{ledger: m.ledger, uuid: uuid}))
+		do: func(a *Actor, l Lock, p step.Act, _, peer testMachine) error {
+			return a.removeMember(context.Background(), l, p, target, 0xa1, peersOf(peer))
 		},
-		call: "remove member a1", irreversible: true,
+		call: "RemoveMember(a1)", irreversible: true,
 	},
 	"RemoveLostMember": {
-		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
-			return a.removeLostMember(context.Background(), l, p, target, m, 0xa1, peersOf(&fakeMachine{ledger: m.ledger, uuid: uuid}))
+		do: func(a *Actor, l Lock, p step.Act, m, peer testMachine) error {
+			return a.removeLostMember(context.Background(), l, p, target, m, 0xa1, peersOf(peer))
 		},
-		call: "remove member a1", needsProof: true,
+		call: "RemoveMember(a1)", needsProof: true,
 	},
 	"Reset": {
-		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
-			return a.reset(context.Background(), l, p, target, m, talos.ResetOptions{Wipe: []string{"STATE"}})
+		do: func(a *Actor, l Lock, p step.Act, m, _ testMachine) error {
+			return a.reset(context.Background(), l, p, target, m, talos.ResetOptions{Wipe: []string{"STATE", "EPHEMERAL"}})
 		},
-		call: "reset [STATE]", needsProof: true, irreversible: true,
+		call: "Reset STATE EPHEMERAL", needsProof: true, irreversible: true,
 	},
 	"Reboot": {
-		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
+		do: func(a *Actor, l Lock, p step.Act, m, _ testMachine) error {
 			return a.reboot(context.Background(), l, p, target, m)
 		},
-		call: "reboot", needsProof: true,
+		call: "Reboot", needsProof: true,
 	},
 	"InstallTalos": {
-		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
-			j, _ := newJob(nil)
-			j.Lock = l
+		do: func(a *Actor, l Lock, p step.Act, m, _ testMachine) error {
+			j := Job{Lock: l, Inputs: Inputs{Object: &v1alpha1.TalosMachine{}}}
 			err := a.installTalos(context.Background(), j, p, target, m)
 			a.background.calls.Wait()
 			return err
 		},
-		call: "pull ", needsProof: true,
+		call: "PullImage ", needsProof: true,
 	},
 	"Bootstrap": {
-		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
+		do: func(a *Actor, l Lock, p step.Act, m, _ testMachine) error {
 			return a.bootstrap(context.Background(), l, p, target, m)
 		},
-		call: "bootstrap", needsProof: true, irreversible: true,
+		call: "Bootstrap", needsProof: true, irreversible: true,
 	},
 	"TryConfig": {
-		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
+		do: func(a *Actor, l Lock, p step.Act, m, _ testMachine) error {
 			return a.tryConfig(context.Background(), l, p, target, m, Change{Config: []byte("config"), TryFor: time.Minute})
 		},
-		call: "try config for 1m0s", needsProof: true,
+		call: "TryConfig config 1m0s", needsProof: true,
 	},
 	"ConfirmConfig": {
-		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
+		do: func(a *Actor, l Lock, p step.Act, m, _ testMachine) error {
 			return a.confirmConfig(context.Background(), l, p, target, m, Change{Config: []byte("config")})
 		},
-		call: "apply config 2", needsProof: true,
+		call: "ApplyConfig(2) config", needsProof: true,
 	},
 	"StageConfig": {
-		do: func(a *Actor, l Lock, p step.Act, m *fakeMachine) error {
+		do: func(a *Actor, l Lock, p step.Act, m, _ testMachine) error {
 			return a.stageConfig(context.Background(), l, p, target, m, Change{Config: []byte("config")})
 		},
-		call: "apply config 3", needsProof: true,
+		call: "ApplyConfig(3) config", needsProof: true,
 	},
 }
 
@@ -107,7 +107,7 @@ func TestStepsAreGuarded(t *testing.T) {
 			permit  step.Act
 			lock    fakeLock
 			uuid    string
-			silent  error
+			denies  string
 			refused bool
 		}{
 			"Allowed":       {reason: "With everything in order the step is carried out.", permit: grant("step"), uuid: uuid},
@@ -148,7 +148,7 @@ func TestStepsAreGuarded(t *testing.T) {
 				reason:  "A machine that does not say which one it is may be another one.",
 				permit:  grant("step"),
 				uuid:    uuid,
-				silent:  errBoom,
+				denies:  "System",
 				refused: s.needsProof,
 			},
 			"CannotMark": {
@@ -160,7 +160,9 @@ func TestStepsAreGuarded(t *testing.T) {
 			t.Run(name+caseName, func(t *testing.T) {
 				l := &ledger{}
 				tc.lock.ledger = l
-				err := s.do(newTestActor(t), &tc.lock, tc.permit, &fakeMachine{ledger: l, uuid: tc.uuid, silent: tc.silent})
+				m := newMachine(t, l, nil).withUUID(tc.uuid)
+				m.state.Denies = tc.denies
+				err := s.do(newTestActor(t), &tc.lock, tc.permit, m, newMachine(t, l, nil))
 				if (err != nil) != tc.refused {
 					t.Errorf("\n%s\nerror: %v, want refused: %t", tc.reason, err, tc.refused)
 				}
@@ -187,12 +189,13 @@ func TestRebootRequiresSameBootID(t *testing.T) {
 	unknown.BootID = ""
 	for name, tc := range map[string]struct {
 		target Target
-		boot   string
-	}{"Booted": {target, "boot-2"}, "Unknown": {unknown, "boot-1"}} {
+		boots  int
+	}{"Booted": {target, 1}, "Unknown": {unknown, 0}} {
 		l := &ledger{}
-		m := &fakeMachine{ledger: l, uuid: uuid, boot: tc.boot}
+		m := newMachine(t, l, nil)
+		m.state.Boots = tc.boots
 		if err := newTestActor(t).reboot(t.Context(), &fakeLock{ledger: l}, grant("step"), tc.target, m); err == nil ||
-			slices.Contains(l.calls, "reboot") {
+			slices.Contains(l.calls, "Reboot") {
 			t.Errorf("%s: error %v, calls %q", name, err, l.calls)
 		}
 	}
@@ -201,7 +204,7 @@ func TestRebootRequiresSameBootID(t *testing.T) {
 func TestLockIsReadLast(t *testing.T) {
 	for name, s := range steps {
 		l := &ledger{}
-		if err := s.do(newTestActor(t), &fakeLock{ledger: l}, grant("step"), &fakeMachine{ledger: l, uuid: uuid}); err != nil {
+		if err := s.do(newTestActor(t), &fakeLock{ledger: l}, grant("step"), newMachine(t, l, nil), newMachine(t, l, nil)); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		var want []string
@@ -226,18 +229,9 @@ func TestLockIsReadLast(t *testing.T) {
 
 func TestUnknownIdentityIsRefused(t *testing.T) {
 	l := &ledger{}
-	nameless := target
+	nameless, m := target, newMachine(t, l, nil).withUUID("")
 	nameless.UUID = ""
-	err := newTestActor(
-		t,
-	).reset(
-		context.Background(),
-		&fakeLock{ledger: l},
-		grant("step"),
-		nameless,
-		&fakeMachine{ledger: l},
-		talos.ResetOptions{},
-	)
+	err := newTestActor(t).reset(t.Context(), &fakeLock{ledger: l}, grant("step"), nameless, m, talos.ResetOptions{})
 	if identity := (*IdentityError)(nil); !errors.As(err, &identity) {
 		t.Errorf("a machine without a pinned UUID was reset: %v, %q", err, l.calls)
 	}
@@ -255,7 +249,8 @@ func TestNodeStepsAreGuarded(t *testing.T) {
 			return a.deleteNode(context.Background(), l, p, target, k)
 		},
 		"SyncManifests": func(l Lock, p step.Act) error {
-			m := &fakeMachine{ledger: &ledger{}, uuid: uuid, carries: carried("10-kube-proxy", proxy)}
+			m := newMachine(t, &ledger{}, nil)
+			m.cluster.Manifests = carried("10-kube-proxy", proxy)
 			return a.syncManifests(context.Background(), l, p, target, m, newManifestApplier(k, nil, nil))
 		},
 	} {

@@ -11,7 +11,8 @@ func TestVerifyIdentityWithHardwareAddress(t *testing.T) {
 	const own, other = "00:00:5e:00:53:01", "00:00:5e:00:53:02"
 	for _, pinned := range []string{uuid, uuid + "+" + own} {
 		for address, isRefused := range map[string]bool{own: false, other: true} {
-			m := &fakeMachine{ledger: &ledger{}, uuid: uuid, hardware: []string{address}}
+			m := newMachine(t, &ledger{}, nil)
+			m.state.HardwareAddresses = []string{address}
 			err := verifyIdentity(t.Context(), Target{UUID: pinned, HardwareAddress: own}, m)
 			if errors.As(err, new(*IdentityError)) != isRefused {
 				t.Errorf("pinned %s, machine with %s: got %v, want refusal %t", pinned, address, err, isRefused)

@@ -5,15 +5,14 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-
-	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 // TestFetchImages: a machine that cannot get one image does not count as ready for what needs it, and is asked again later.
 func TestFetchImages(t *testing.T) {
 	a, _ := newRecorded(t)
 	l := &ledger{}
-	m := &fakeMachine{ledger: l, uuid: uuid, missing: &talos.Error{Class: talos.Rejected, Err: errBoom}}
+	m := newMachine(t, l, nil)
+	m.state.PullFails = true
 	images := Images{For: "Kubernetes v1.36.1", Pods: []string{"api"}, System: []string{"kubelet"}}
 	fetch := func() (bool, error) {
 		done, err := a.FetchImages(t.Context(), target, oneMachine{machine: m}, "", images)
@@ -26,7 +25,7 @@ func TestFetchImages(t *testing.T) {
 	if done, err := fetch(); done || err == nil || !strings.Contains(err.Error(), "Check that the registry has the image") {
 		t.Fatalf("the registry has no such image: %t, %v", done, err)
 	}
-	m.missing, l.calls = nil, nil
+	m.state.PullFails, l.calls = false, nil
 	if done, err := fetch(); done || err != nil {
 		t.Fatalf("begun again: %t, %v", done, err)
 	}
@@ -45,7 +44,7 @@ func TestFetchImages(t *testing.T) {
 	if done, err := fetch(); !done || err != nil {
 		t.Fatalf("it has them all: %t, %v", done, err)
 	}
-	if got := sent(l); len(got) != 2 || !strings.Contains(cmp.Diff(nil, got), "pull kubelet") {
+	if got := sent(l); len(got) != 2 || !strings.Contains(cmp.Diff(nil, got), "PullImage kubelet") {
 		t.Errorf("sent: %q", got)
 	}
 }

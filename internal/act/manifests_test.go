@@ -135,7 +135,8 @@ type realAPI struct {
 // sync applies manifests. Nobody runs pods here, so that this is no error.
 func (r *realAPI) sync(t *testing.T, m []talos.Manifest) error {
 	t.Helper()
-	machine := &fakeMachine{ledger: &ledger{}, uuid: uuid, carries: m}
+	machine := newMachine(t, &ledger{}, nil)
+	machine.cluster.Manifests = m
 	applier := newManifestApplier(r.kube, r.objects, func(what string) { r.kept = append(r.kept, what) })
 	err := newTestActor(t).syncManifests(t.Context(), &fakeLock{ledger: &ledger{}}, grant("step"), target, machine, applier)
 	r.rolling = nil
@@ -367,10 +368,11 @@ func (r *realAPI) refusals(t *testing.T) {
 
 // Without a control plane that says what it carries nothing is known of what a cluster should have.
 func TestManifestsWithoutSource(t *testing.T) {
-	m := &fakeMachine{ledger: &ledger{}, uuid: uuid, err: errBoom}
+	m := newMachine(t, &ledger{}, nil)
+	m.state.Denies = "Manifests"
 	applier := newManifestApplier(fake.NewClientset(), nil, nil)
 	err := newTestActor(t).syncManifests(t.Context(), &fakeLock{ledger: &ledger{}}, grant("step"), target, m, applier)
-	if !errors.Is(err, errBoom) {
+	if talos.ClassOf(err) != talos.Denied {
 		t.Errorf("got %v, want the machine's error", err)
 	}
 	if _, err := manifestsDiffer(t.Context(), carried("broken", `{kind: List}`), fake.NewClientset(), nil); err == nil {
@@ -379,7 +381,8 @@ func TestManifestsWithoutSource(t *testing.T) {
 }
 
 func TestWithoutUserManifests(t *testing.T) {
-	m := &fakeMachine{ledger: &ledger{}, carries: []talos.Manifest{{Name: "10-kube-proxy"}, {Name: "99-cilium", FromUser: true}}}
+	m := newMachine(t, &ledger{}, nil)
+	m.cluster.Manifests = []talos.Manifest{{Name: "10-kube-proxy"}, {Name: "99-cilium", FromUser: true}}
 	got, err := withoutUserManifests{m}.Manifests(t.Context())
 	if err != nil || len(got) != 1 || got[0].Name != "10-kube-proxy" {
 		t.Errorf("Manifests() = %v, %v; want only 10-kube-proxy", got, err)

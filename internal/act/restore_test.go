@@ -22,27 +22,27 @@ func TestRecover(t *testing.T) {
 		want           []string
 		fails          string
 	}{
-		"Sent": {reason: "It is sent first.", passes: 1, want: []string{"send snapshot"}},
-		"Told": {reason: "Then it is told.", passes: 2, want: []string{"send snapshot", "note", "recover"}},
+		"Sent": {reason: "It is sent first.", passes: 1, want: []string{"SendSnapshot"}},
+		"Told": {reason: "Then it is told.", passes: 2, want: []string{"SendSnapshot", "note", "Recover"}},
 		"Damaged": {
 			reason: "It would begin with nothing.",
 			broken: errBoom,
 			passes: 2,
-			want:   []string{"send snapshot"},
 			fails:  "cannot send snapshot",
 		},
 		"NotWrittenDown": {
-			reason: "Told once more in this boot it would lose what it has.", untold: errBoom, passes: 2, want: []string{"send snapshot", "note"},
+			reason: "Told once more in this boot it would lose what it has.", untold: errBoom, passes: 2, want: []string{"SendSnapshot", "note"},
 			fails: "boom",
 		},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			a := newTestActor(t)
-			j, l := newJob(nil)
-			m := &fakeMachine{ledger: l, uuid: uuid}
+			j, l := newJob(t, nil)
 			reconcile, end := context.WithCancel(t.Context()) // It ends just before the call, which must not cancel the call.
 			defer end()
+			m := outlastingMachine{newMachine(t, l, nil), end}
+			m.state.Fault = func(string) (bool, error) { return false, nil } // The snapshot is empty, so etcd must not start.
 			j.Snapshot = Snapshot{Name: "nightly", Send: func(_ context.Context, upload func(func(io.Writer) error) error) error {
 				return upload(func(io.Writer) error { return tc.broken })
 			}}

@@ -61,18 +61,9 @@ func TestRemoveMember(t *testing.T) {
 			l := &ledger{}
 			peers := make([]Session, 0, len(tc.peers))
 			for _, err := range tc.peers {
-				peers = append(peers, &fakeMachine{ledger: l, uuid: uuid, err: err})
+				peers = append(peers, newMachine(t, l, err))
 			}
-			err := newTestActor(
-				t,
-			).removeMember(
-				context.Background(),
-				&fakeLock{ledger: &ledger{}},
-				grant("step"),
-				target,
-				tc.member,
-				peersOf(peers...),
-			)
+			err := newTestActor(t).removeMember(t.Context(), &fakeLock{ledger: &ledger{}}, grant("step"), target, tc.member, peersOf(peers...))
 			if (err != nil) != tc.fails {
 				t.Errorf("\n%s\nRemoveMember(...): %v, want failure: %t", tc.reason, err, tc.fails)
 			}
@@ -85,7 +76,7 @@ func TestRemoveMember(t *testing.T) {
 
 func TestRemoveMemberSkipsAPeerWithAnotherIdentity(t *testing.T) {
 	other, next := &ledger{}, &ledger{}
-	peers := peersOf(&fakeMachine{ledger: other, uuid: "another"}, &fakeMachine{ledger: next, uuid: uuid})
+	peers := peersOf(newMachine(t, other, nil).withUUID("another"), newMachine(t, next, nil))
 	err := newTestActor(t).removeMember(t.Context(), &fakeLock{ledger: &ledger{}}, grant("step"), target, 1, peers)
 	if err != nil || len(sent(other)) != 0 || len(sent(next)) != 1 {
 		t.Errorf("removeMember() = %v; the other machine received %q, and the next peer %q", err, sent(other), sent(next))
@@ -94,7 +85,7 @@ func TestRemoveMemberSkipsAPeerWithAnotherIdentity(t *testing.T) {
 
 func TestAmbiguousErrorIsPreserved(t *testing.T) {
 	cause := &talos.Error{Op: "reset the machine", Address: "x", Class: talos.Ambiguous, Err: errBoom}
-	m := &fakeMachine{ledger: &ledger{}, uuid: uuid, err: cause}
+	m := newMachine(t, &ledger{}, cause)
 	err := newTestActor(t).reset(context.Background(), &fakeLock{ledger: &ledger{}}, grant("step"), target, m, talos.ResetOptions{})
 	if talos.ClassOf(err) != talos.Ambiguous {
 		t.Errorf("the class of %v was lost on the way", err)
@@ -245,8 +236,8 @@ func TestBackgroundDropsResultsOfReleasedObject(t *testing.T) {
 func TestLeaveAboveConcurrencyLimitFails(t *testing.T) {
 	a, l := newTestActor(t), &ledger{}
 	a.background.Stop()
-	err := a.leaveEtcd(context.Background(), &fakeLock{ledger: l}, grant("step"), target, &fakeMachine{ledger: l, uuid: uuid})
-	if err == nil || slices.Contains(l.calls, "leave") {
+	err := a.leaveEtcd(context.Background(), &fakeLock{ledger: l}, grant("step"), target, newMachine(t, l, nil))
+	if err == nil || slices.Contains(l.calls, "LeaveEtcd") {
 		t.Errorf("a leave that was not begun: %v, %q", err, l.calls)
 	}
 }
@@ -255,7 +246,7 @@ func TestLeaveIsNotRepeatedWhileItRuns(t *testing.T) {
 	a, l := newTestActor(t), &ledger{}
 	release := make(chan struct{})
 	a.background.Go(Owner{}, target.By.String(), Call{Step: step.LeaveEtcd}, func(context.Context) error { <-release; return nil })
-	err := a.leaveEtcd(context.Background(), &fakeLock{ledger: l}, grant("step"), target, &fakeMachine{ledger: l, uuid: uuid})
+	err := a.leaveEtcd(context.Background(), &fakeLock{ledger: l}, grant("step"), target, newMachine(t, l, nil))
 	close(release)
 	if err != nil || len(l.calls) > 0 {
 		t.Errorf("a second leave was begun while one runs: %v, %q", err, l.calls)
@@ -265,13 +256,13 @@ func TestLeaveIsNotRepeatedWhileItRuns(t *testing.T) {
 func TestLeaveIsCanceledOnLockLoss(t *testing.T) {
 	// The lock's RenewWhile never calls back: it was lost.
 	a, l := newTestActor(t), &ledger{}
-	m := &fakeMachine{ledger: l, uuid: uuid}
+	m := newMachine(t, l, nil)
 	if err := a.leaveEtcd(context.Background(), lostInRenewal{&fakeLock{ledger: l}}, grant("step"), target, m); err != nil {
 		t.Fatal(err)
 	}
 	a.background.calls.Wait()
 	for _, c := range l.calls {
-		if c == "leave" {
+		if c == "LeaveEtcd" {
 			t.Errorf("the machine left etcd without the lock: %q", l.calls)
 		}
 	}
@@ -285,7 +276,7 @@ func (lostInRenewal) RenewWhile(context.Context, func(context.Context) error) er
 
 // losingPeer does not answer, and the lock is lost while it does not.
 type losingPeer struct {
-	*fakeMachine
+	testMachine
 	lock *fakeLock
 }
 
@@ -296,7 +287,7 @@ func (p losingPeer) RemoveMember(context.Context, uint64) error {
 
 func TestRemoveMemberSendsNoCallAfterLockLoss(t *testing.T) {
 	lock, next := &fakeLock{ledger: &ledger{}}, &ledger{}
-	peers := peersOf(losingPeer{&fakeMachine{ledger: &ledger{}, uuid: uuid}, lock}, &fakeMachine{ledger: next, uuid: uuid})
+	peers := peersOf(losingPeer{newMachine(t, &ledger{}, nil), lock}, newMachine(t, next, nil))
 	err := newTestActor(t).removeMember(context.Background(), lock, grant("step"), target, 1, peers)
 	if !errors.Is(err, errBoom) {
 		t.Errorf("RemoveMember(...): %v, want the loss of the lock", err)

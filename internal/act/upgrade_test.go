@@ -25,42 +25,43 @@ func TestInstallTalos(t *testing.T) {
 	installed := with(func(r *v1alpha1.ChangeRecord) { r.Prepared, r.BootID = true, target.BootID })
 	before := v1alpha1.ChangeRecord{Change: "c0", Outcome: v1alpha1.ChangeKept}
 	cases := map[string]struct {
-		reason       string
-		before       v1alpha1.ChangeRecord
-		atReboot     bool
-		missing, err error
-		want         v1alpha1.ChangeRecord
-		sent         []string
-		fails        string
+		reason    string
+		before    v1alpha1.ChangeRecord
+		atReboot  bool
+		pullFails bool
+		err       error
+		want      v1alpha1.ChangeRecord
+		sent      []string
+		fails     string
 	}{
 		"Installed": {
 			reason: "Any reboot boots it.", before: before, want: installed,
-			sent: []string{"pull " + image, "install " + image},
+			sent: []string{"PullImage " + image, "InstallTalos " + image},
 		},
 		"WithReboot": {
 			reason: "It only has the image, so that a reboot for something else boots what it ran.", before: before, atReboot: true,
-			want: with(func(r *v1alpha1.ChangeRecord) { r.Prepared = true }), sent: []string{"pull " + image},
+			want: with(func(r *v1alpha1.ChangeRecord) { r.Prepared = true }), sent: []string{"PullImage " + image},
 		},
 		"NoImage": {
-			reason: "The registry may have it later.", before: before, missing: &talos.Error{Class: talos.Rejected, Err: errBoom},
-			want: before, sent: []string{"pull " + image, "pull " + image}, fails: "cannot pull image " + image,
+			reason: "The registry may have it later.", before: before, pullFails: true,
+			want: before, sent: []string{"PullImage " + image, "PullImage " + image}, fails: "cannot pull image " + image,
 		},
 		"Refused": {
 			reason: "The installer would refuse it again.", before: before, err: &talos.Error{Class: talos.Rejected, Err: errBoom},
 			want: with(func(r *v1alpha1.ChangeRecord) {
 				r.Outcome, r.Why = v1alpha1.ChangeReverted, "boom"
 			}),
-			sent: []string{"pull " + image, "install " + image},
+			sent: []string{"PullImage " + image, "InstallTalos " + image},
 		},
 		"Cut": {
 			reason: "It may be installed, and a second time would leave nothing to go back to.", before: before,
 			err:  &talos.Error{Class: talos.Ambiguous, Err: errBoom},
 			want: with(func(r *v1alpha1.ChangeRecord) { r.BootID = target.BootID }),
-			sent: []string{"pull " + image, "install " + image},
+			sent: []string{"PullImage " + image, "InstallTalos " + image},
 		},
 		"NotBegun": {
 			reason: "The machine was busy, and can be asked again.", before: before, err: &talos.Error{Class: talos.NotReady, Err: errBoom},
-			want: wanted, sent: []string{"pull " + image, "install " + image}, fails: "cannot install",
+			want: wanted, sent: []string{"PullImage " + image, "InstallTalos " + image}, fails: "cannot install",
 		},
 		"CutInAnEarlierBoot": {
 			reason: "If it comes back as it was once more, it does not work with it.",
@@ -68,7 +69,7 @@ func TestInstallTalos(t *testing.T) {
 			want: with(func(r *v1alpha1.ChangeRecord) {
 				r.Prepared, r.BootID, r.Again = true, target.BootID, true
 			}),
-			sent: []string{"pull " + image, "install " + image},
+			sent: []string{"PullImage " + image, "InstallTalos " + image},
 		},
 		"Postponed": {
 			reason: "It is installed already, and gets its time for a drain again.",
@@ -81,13 +82,14 @@ func TestInstallTalos(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			a, c := newRecorded(t)
-			j, l := newJob(nil)
+			j, l := newJob(t, nil)
 			j.Object = stored(t, c)
 			j.Change = Change{Talos: Upgrade{Image: image, WithReboot: tc.atReboot}, Record: wanted}
 			if err := a.recordChange(t.Context(), j.Object, tc.before); err != nil {
 				t.Fatal(err)
 			}
-			m := &fakeMachine{ledger: l, uuid: uuid, missing: tc.missing, err: tc.err}
+			m := newMachine(t, l, tc.err)
+			m.state.PullFails = tc.pullFails
 			var failed error
 			for range 3 { // The image, the installation, and how it ended.
 				failed = errors.Join(failed, a.installTalos(t.Context(), j, grant(step.InstallTalos), target, m))
@@ -110,10 +112,10 @@ func TestInstallTalos(t *testing.T) {
 // TestInstallResultSurvivesWriteConflict: how an installation ended is not forgotten if somebody else wrote the object before it could be written down.
 func TestInstallResultSurvivesWriteConflict(t *testing.T) {
 	a, c := newRecorded(t)
-	j, l := newJob(nil)
+	j, l := newJob(t, nil)
 	j.Object = stored(t, c)
 	j.Change = Change{Talos: Upgrade{Image: image}, Record: v1alpha1.ChangeRecord{Change: image}}
-	m := &fakeMachine{ledger: l, uuid: uuid}
+	m := newMachine(t, l, nil)
 	install := func() error {
 		defer a.background.calls.Wait()
 		return a.installTalos(t.Context(), j, grant(step.InstallTalos), target, m)
@@ -136,7 +138,7 @@ func TestInstallResultSurvivesWriteConflict(t *testing.T) {
 	if r, err := stored(t, c).ChangeRecord(); err != nil || !r.Prepared {
 		t.Errorf("it is not known to be installed: %+v, %v", r, err)
 	}
-	if diff := cmp.Diff([]string{"pull " + image, "install " + image}, sent(l)); diff != "" {
+	if diff := cmp.Diff([]string{"PullImage " + image, "InstallTalos " + image}, sent(l)); diff != "" {
 		t.Errorf("sent: -want, +got:\n%s", diff)
 	}
 }
@@ -149,38 +151,34 @@ func TestUpgradeWithReboot(t *testing.T) {
 	cases := map[string]struct {
 		reason string
 		err    error
-		boot   string
+		boots  int
 		want   v1alpha1.ChangeRecord
 		sent   []string
 	}{
-		"Told": {reason: "Another boot than this one shows how it went.", want: told, sent: []string{"upgrade " + image}},
+		"Told": {reason: "Another boot than this one shows how it went.", want: told, sent: []string{"UpgradeTalos " + image}},
 		"Refused": {
 			reason: "It boots what it ran.",
 			err:    &talos.Error{Class: talos.Other, Err: errBoom},
 			want:   ready,
-			sent:   []string{"upgrade " + image},
+			sent:   []string{"UpgradeTalos " + image},
 		},
 		"Ambiguous": {
-			reason: "It may be on its way.", err: &talos.Error{Class: talos.Ambiguous, Err: errBoom}, want: told, sent: []string{"upgrade " + image},
+			reason: "It may be on its way.", err: &talos.Error{Class: talos.Ambiguous, Err: errBoom}, want: told, sent: []string{"UpgradeTalos " + image},
 		},
-		"Rebooted": {reason: "It is decided anew what it needs.", boot: "boot-2", want: told},
+		"Rebooted": {reason: "It is decided anew what it needs.", boots: 1, want: told},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			a, c := newRecorded(t)
-			j, l := newJob(nil)
+			j, l := newJob(t, nil)
 			j.Object = stored(t, c)
 			j.Change = Change{Talos: Upgrade{Image: image, WithReboot: true}}
 			if err := a.recordChange(t.Context(), j.Object, ready); err != nil {
 				t.Fatal(err)
 			}
-			m := &fakeMachine{ledger: l, uuid: uuid, boot: tc.boot, err: tc.err}
 			reconcile, end := context.WithCancel(t.Context())
-			m.duringUpgrade = func(ctx context.Context) {
-				if end(); ctx.Err() != nil {
-					t.Error("the end of the reconcile cancels the download of the installer")
-				}
-			}
+			m := outlastingMachine{newMachine(t, l, tc.err), end}
+			m.state.Boots = tc.boots
 			err := a.upgradeTalos(reconcile, j, grant(step.UpgradeTalos), target, m)
 			a.background.calls.Wait()
 			if end(); tc.err != nil { // The next reconcile reports the failure.
@@ -203,10 +201,10 @@ func TestUpgradeWithReboot(t *testing.T) {
 // TestNoRecordWithoutCapacity checks that an installation that cannot start is not taken for one that was interrupted.
 func TestNoRecordWithoutCapacity(t *testing.T) {
 	a, c := newRecorded(t)
-	j, l := newJob(nil)
+	j, l := newJob(t, nil)
 	j.Object = stored(t, c)
 	j.Change = Change{Talos: Upgrade{Image: image}, Record: v1alpha1.ChangeRecord{Change: image}}
-	m := &fakeMachine{ledger: l, uuid: uuid}
+	m := newMachine(t, l, nil)
 	if err := a.installTalos(t.Context(), j, grant(step.InstallTalos), target, m); err != nil { // The pull.
 		t.Fatal(err)
 	}

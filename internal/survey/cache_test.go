@@ -24,6 +24,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 // A gatedOpener counts surveys and holds them until the test lets them go on.
@@ -227,11 +228,11 @@ func TestIdleClusterStaysCached(t *testing.T) {
 		want    int
 	}{
 		"at rest":   {func(*fakeAccess, *v1alpha1.TalosMachine) {}, 1},
-		"booting":   {func(a *fakeAccess, _ *v1alpha1.TalosMachine) { a.configured["addr-cp-2"].stage = "booting" }, 2},
-		"no leader": {func(a *fakeAccess, _ *v1alpha1.TalosMachine) { a.configured["addr-cp-2"].etcd.Leader = 0 }, 2},
-		"learner":   {func(a *fakeAccess, _ *v1alpha1.TalosMachine) { a.configured["addr-cp-2"].etcd.Learner = true }, 2},
+		"booting":   {func(a *fakeAccess, _ *v1alpha1.TalosMachine) { a.configured["addr-cp-2"].Status = inStage("booting") }, 2},
+		"no leader": {func(a *fakeAccess, _ *v1alpha1.TalosMachine) { a.configured["addr-cp-2"].Etcd.Leader = 0 }, 2},
+		"learner":   {func(a *fakeAccess, _ *v1alpha1.TalosMachine) { a.configured["addr-cp-2"].Etcd.Learner = true }, 2},
 		"alarm": {func(a *fakeAccess, _ *v1alpha1.TalosMachine) {
-			a.configured["addr-cp-2"].alarms = []talos.Alarm{{Member: 2, Name: "NOSPACE"}}
+			a.configured["addr-cp-2"].Alarms = []talos.Alarm{{Member: 2, Name: "NOSPACE"}}
 		}, 2},
 		"unreachable": {func(a *fakeAccess, _ *v1alpha1.TalosMachine) {
 			a.configured["addr-cp-2"].fail = map[string]error{"Status": failed(talos.Timeout)}
@@ -563,8 +564,8 @@ func TestLargeClusterStatusDoesNotWaitForRefresh(t *testing.T) {
 // Workers are asked only by those who want to know about just that one. Whether they are declared twice their objects tell.
 func TestWorkersInCachedState(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset(node("w-1", "uuid-w-1"))}
-	a.configured["addr-w-1"] = &fakeMachine{uuid: "uuid-w-1", bootID: "b", version: "v1.13.9", stage: "running"}
-	a.configured["addr-w-2"] = &fakeMachine{uuid: "uuid-w-1", bootID: "b", version: "v1.13.9", stage: "running"}
+	a.configured["addr-w-1"] = &fakeMachine{State: kit.State{UUID: "uuid-w-1", BootID: "b", Version: "v1.13.9", Status: inStage("running")}}
+	a.configured["addr-w-2"] = &fakeMachine{State: kit.State{UUID: "uuid-w-1", BootID: "b", Version: "v1.13.9", Status: inStage("running")}}
 	unpinned := machineObject("w-2", worker, func(m *v1alpha1.TalosMachine) {
 		m.Spec.ForProvider.UUID, m.Status.AtProvider.UUID = "", "uuid-w-1"
 	})
@@ -602,7 +603,7 @@ func TestWorkersIncludedInLargeClusterFacts(t *testing.T) {
 	s := NewWith(c, a, clocktesting.NewFakePassiveClock(start))
 	s.Cache().UseReader(Index(c, made{}))
 	for name, want := range map[string]struct{ machines, twins int }{"w-1": {largeCluster + 4, 0}, "given": {4, 1}} {
-		a.configured["addr-"+name] = &fakeMachine{uuid: "uuid-" + name, bootID: "b", version: "v1.13.9", stage: "running"}
+		a.configured["addr-"+name] = &fakeMachine{State: kit.State{UUID: "uuid-" + name, BootID: "b", Version: "v1.13.9", Status: inStage("running")}}
 		f, err := s.Cache().WithTarget(t.Context(), home, facts.MachineID("uid-"+name))
 		m, _ := f.Machine(facts.MachineID("uid-" + name))
 		if err != nil || len(f.Machines) != want.machines || len(m.SameMachine) != want.twins || !m.Live.IsKnown() {

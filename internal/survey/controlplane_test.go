@@ -36,19 +36,19 @@ func TestWhyNotServing(t *testing.T) {
 		"RejectingFirewall": {access: func(a *fakeAccess) { a.ready[at] = connect.Refused }},
 		"Stopped": {
 			access: func(a *fakeAccess) {
-				a.configured["addr-cp-2"].pods = a.configured["addr-cp-1"].pods
+				a.configured["addr-cp-2"].Pods = a.configured["addr-cp-1"].Pods
 				a.ready[at], a.ready["addr-cp-2:6443"] = connect.Refused, connect.Ready
 			},
 			isRefused: true,
 		},
 		"Timeout": {access: func(a *fakeAccess) { a.ready[at] = connect.Unresponsive }, want: "did not respond", isUnknown: true},
 		"NoStaticPods": {
-			access: func(a *fakeAccess) { a.configured["addr-cp-1"].pods = nil },
+			access: func(a *fakeAccess) { a.configured["addr-cp-1"].Pods = nil },
 			want:   "kube-apiserver is not defined yet",
 		},
 		"OnlyScheduler": {
 			pod:    func(p *corev1.Pod) { p.Name = "kube-scheduler-cp-1" },
-			access: func(a *fakeAccess) { a.configured["addr-cp-1"].pods[0].Name = "kube-scheduler" },
+			access: func(a *fakeAccess) { a.configured["addr-cp-1"].Pods[0].Name = "kube-scheduler" },
 			want:   "kube-apiserver is not defined yet",
 		},
 		"Secretive": {
@@ -74,7 +74,7 @@ func TestWhyNotServing(t *testing.T) {
 				configured: threeMembers(), ready: map[string]connect.Readiness{at: connect.Ready},
 				kube: kubefake.NewClientset(node("cp-1", "uuid-cp-1"), node("cp-2", "uuid-cp-2"), pod),
 			}
-			a.configured["addr-cp-1"].pods = []talos.StaticPod{{
+			a.configured["addr-cp-1"].Pods = []talos.StaticPod{{
 				Name: "kube-apiserver", Version: talos.PodVersion(map[string]string{"talos.dev/config-version": "7"}), Port: "6443",
 			}}
 			if tc.access != nil {
@@ -115,7 +115,7 @@ func TestAPIServersBeforeRemoval(t *testing.T) {
 			mirror, leaving := kit.MirrorOf("cp-2"), machineObject("cp-1")
 			leaving.Finalizers, leaving.DeletionTimestamp = []string{"test"}, new(metav1.Now())
 			a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset(node("cp-1", "uuid-cp-1"), node("cp-2", "uuid-cp-2"), &mirror)}
-			a.configured["addr-cp-2"].pods = tc.pods
+			a.configured["addr-cp-2"].Pods = tc.pods
 			s, _ := surveyor(t, a, cluster(), leaving, machineObject("cp-2"), machineObject("cp-3"))
 			f, err := s.Cluster(context.Background(), home, "uid-cp-1")
 			if err != nil {

@@ -86,7 +86,7 @@ func TestStoppedEtcdIsNotQueried(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}
 			m, object := a.configured["addr-cp-1"], machineObject("cp-1")
-			m.stage, m.service, m.fail = tc.stage, tc.service, tc.fail
+			m.Status, m.Service.State, m.fail = inStage(tc.stage), tc.service, tc.fail
 			s, _ := surveyor(t, a, cluster(), object)
 
 			o, err := s.Observe(t.Context(), object, a)

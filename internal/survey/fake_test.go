@@ -22,23 +22,13 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
-// A fakeMachine answers what the test tells it to. What is missing is not answered: it is unreachable.
+// A fakeMachine holds the answers of one machine. Unlike in a fakecluster, they may contradict each other and those of other machines.
 type fakeMachine struct {
-	uuid, bootID, nodename, version, service, says, omni string
+	kit.State
 
-	data    bool // Its etcd has some.
-	stage   string
-	image   talos.Image
-	etcd    *talos.EtcdStatus
-	members []talos.Member
-	alarms  []talos.Alarm
-	config  talos.Config
-	pods    []talos.StaticPod
-	kubelet talos.Kubelet
-
-	bootTime time.Time
 	// fail makes one question fail.
 	fail map[string]error
 
@@ -50,12 +40,21 @@ func failed(c talos.Class) error {
 	return &talos.Error{Op: "ask", Address: "a", Class: c, Err: errors.New("because of " + c.String())}
 }
 
-func (m *fakeMachine) asked(question string) error {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.calls = append(m.calls, question)
-	return m.fail[question]
+func (m *fakeMachine) api() Machine {
+	return kit.Answers{Ask: func(question string) (kit.State, error) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if m.calls = append(m.calls, question); m.fail[question] != nil {
+			return kit.State{}, m.fail[question]
+		}
+		if question == "Nodename" && m.Nodename == "" {
+			return kit.State{}, failed(talos.NotFound)
+		}
+		return m.State, nil
+	}}
 }
+
+func inStage(stage string) talos.Status { return talos.Status{Stage: stage, Ready: stage == "running"} }
 
 func (m *fakeMachine) questions() []string {
 	m.mu.Lock()
@@ -63,96 +62,6 @@ func (m *fakeMachine) questions() []string {
 	out := slices.Clone(m.calls)
 	slices.Sort(out)
 	return out
-}
-
-func say[T comparable](m *fakeMachine, question string, v T) (T, error) {
-	var zero T
-	if err := m.asked(question); err != nil {
-		return zero, err
-	}
-	if v == zero {
-		return zero, failed(talos.Unreachable)
-	}
-	return v, nil
-}
-
-func (m *fakeMachine) System(context.Context) (talos.System, error) {
-	return say(m, "System", talos.System{UUID: m.uuid})
-}
-
-func (m *fakeMachine) HardwareAddresses(context.Context) ([]string, error) {
-	return nil, m.asked("HardwareAddresses")
-}
-
-func (m *fakeMachine) Status(context.Context) (talos.Status, error) {
-	s, err := say(m, "Status", m.stage)
-	return talos.Status{Stage: s, Ready: s == "running"}, err
-}
-func (m *fakeMachine) Version(context.Context) (string, error) { return say(m, "Version", m.version) }
-func (m *fakeMachine) Nodename(context.Context) (string, error) {
-	return say(m, "Nodename", m.nodename)
-}
-
-func (m *fakeMachine) BootID(context.Context) (string, error) { return say(m, "BootID", m.bootID) }
-
-func (m *fakeMachine) BootTime(context.Context) (time.Time, error) {
-	return m.bootTime, m.asked("BootTime")
-}
-
-func (m *fakeMachine) Checkpoint(context.Context) (string, error) { return "", m.asked("Checkpoint") }
-
-func (m *fakeMachine) Config(context.Context) (talos.Config, error) {
-	return m.config, m.asked("Config")
-}
-
-func (m *fakeMachine) Image(context.Context) (talos.Image, error) {
-	return m.image, m.asked("Image")
-}
-
-func (m *fakeMachine) EtcdService(context.Context) (talos.Service, error) {
-	return say(m, "EtcdService", talos.Service{State: m.service, Says: m.says})
-}
-
-func (m *fakeMachine) HasEtcdData(context.Context) (bool, error) {
-	return m.data, m.asked("HasEtcdData")
-}
-
-func (m *fakeMachine) EtcdStatus(context.Context) (talos.EtcdStatus, error) {
-	s, err := say(m, "EtcdStatus", m.etcd)
-	if err != nil {
-		return talos.EtcdStatus{}, err
-	}
-	return *s, nil
-}
-
-func (m *fakeMachine) EtcdMembers(context.Context) ([]talos.Member, error) {
-	return m.members, m.asked("EtcdMembers")
-}
-
-func (m *fakeMachine) EtcdAlarms(context.Context) ([]talos.Alarm, error) {
-	return m.alarms, m.asked("EtcdAlarms")
-}
-
-func (m *fakeMachine) StaticPods(context.Context) ([]talos.StaticPod, error) {
-	return m.pods, m.asked("StaticPods")
-}
-
-func (m *fakeMachine) SideroLink(context.Context) (string, error) {
-	return m.omni, m.asked("SideroLink")
-}
-
-func (m *fakeMachine) Volumes(context.Context) ([]talos.Volume, error) {
-	return nil, m.asked("Volumes")
-}
-
-func (m *fakeMachine) Disks(context.Context) ([]talos.Disk, error) { return nil, m.asked("Disks") }
-
-func (m *fakeMachine) Links(context.Context) ([]talos.Link, error) { return nil, m.asked("Links") }
-
-func (m *fakeMachine) SystemDisk(context.Context) (string, error) { return "", m.asked("SystemDisk") }
-
-func (m *fakeMachine) Kubelet(context.Context) (talos.Kubelet, error) {
-	return m.kubelet, m.asked("Kubelet")
 }
 
 // A fakeAccess has machines behind addresses: with their configuration, or blank.
@@ -169,12 +78,12 @@ type fakeAccess struct {
 
 func (a *fakeAccess) Machine(address string) Machine {
 	if m, ok := a.configured[address]; ok {
-		return m
+		return m.api()
 	}
 	if _, ok := a.blank[address]; ok {
-		return refusing(talos.WrongCluster)
+		return refusing(talos.WrongCluster).api()
 	}
-	return refusing(talos.Unreachable)
+	return refusing(talos.Unreachable).api()
 }
 
 func (a *fakeAccess) Maintenance(address, fingerprint string) Machine {
@@ -182,9 +91,9 @@ func (a *fakeAccess) Maintenance(address, fingerprint string) Machine {
 	a.pins = append(a.pins, fingerprint)
 	a.mu.Unlock()
 	if m, ok := a.blank[address]; ok && m != nil {
-		return m
+		return m.api()
 	}
-	return refusing(talos.CertificateRequired)
+	return refusing(talos.CertificateRequired).api()
 }
 
 func (a *fakeAccess) Kubernetes() (kubernetes.Interface, error) { return a.kube, a.kubeErr }
@@ -264,10 +173,11 @@ func threeMembers() map[string]*fakeMachine {
 	}
 	out := map[string]*fakeMachine{}
 	for i, name := range []string{"cp-1", "cp-2", "cp-3"} {
-		out["addr-"+name] = &fakeMachine{
-			uuid: "uuid-" + name, bootID: "boot-" + name, version: "v1.13.9", stage: "running", service: "Running", says: "Started task etcd",
-			etcd: &talos.EtcdStatus{Member: uint64(i + 1), Leader: 1, Term: 4}, members: slices.Clone(list),
-		}
+		out["addr-"+name] = &fakeMachine{State: kit.State{
+			UUID: "uuid-" + name, BootID: "boot-" + name, Version: "v1.13.9", Status: inStage("running"),
+			Service: talos.Service{State: "Running", Says: "Started task etcd"},
+			Etcd:    talos.EtcdStatus{Member: uint64(i + 1), Leader: 1, Term: 4}, Members: slices.Clone(list),
+		}}
 	}
 	return out
 }

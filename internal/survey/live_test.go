@@ -8,6 +8,7 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 // oneMachine is an Access with the same two clients at every address.
@@ -67,7 +68,7 @@ func (m *switchingMachine) System(context.Context) (talos.System, error) {
 // TestIdentifyDuringFirstApply checks that a machine that leaves maintenance mode between two calls is not reported as foreign.
 func TestIdentifyDuringFirstApply(t *testing.T) {
 	maintenance := &fakeMachine{fail: map[string]error{"Status": failed(talos.CertificateRequired)}}
-	id, err := locate(t.Context(), oneMachine{configured: &switchingMachine{}, maintenance: maintenance}, locator{address: "addr"})
+	id, err := locate(t.Context(), oneMachine{configured: &switchingMachine{}, maintenance: maintenance.api()}, locator{address: "addr"})
 	if err != nil || id.mode != facts.Configured || id.uuid != "uuid" {
 		t.Errorf("identify(...): got mode %v, UUID %q and error %v, want a configured machine", id.mode, id.uuid, err)
 	}
@@ -75,9 +76,9 @@ func TestIdentifyDuringFirstApply(t *testing.T) {
 
 // TestNoEtcdCallWithoutService checks that an installing control plane node gets no etcd call. Talos blocks such calls until they time out.
 func TestNoEtcdCallWithoutService(t *testing.T) {
-	m := &fakeMachine{uuid: "uuid", stage: "installing", fail: map[string]error{"EtcdService": failed(talos.NotFound)}}
-	queryMachine(t.Context(), oneMachine{configured: m}, facts.Machine{Role: facts.ControlPlane}, facts.Survey)
-	if _, err := (&Surveyor{}).Observe(t.Context(), machineObject("cp-1"), oneMachine{configured: m}); err != nil {
+	m := &fakeMachine{State: kit.State{UUID: "uuid", Status: inStage("installing")}, fail: map[string]error{"EtcdService": failed(talos.NotFound)}}
+	queryMachine(t.Context(), oneMachine{configured: m.api()}, facts.Machine{Role: facts.ControlPlane}, facts.Survey)
+	if _, err := (&Surveyor{}).Observe(t.Context(), machineObject("cp-1"), oneMachine{configured: m.api()}); err != nil {
 		t.Fatal(err)
 	}
 	for _, call := range m.questions() {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 var errNoKube = errors.New("the Kubernetes API is down - error from a previous attempt: read tcp 127.0.0.1:48356->127.0.0.1:6443: " +
@@ -249,7 +250,7 @@ func TestNodesWithDuplicateHostname(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			a := &fakeAccess{configured: threeMembers()}
-			a.configured["addr-cp-1"].nodename, a.configured["addr-cp-2"].nodename = tc.names[0], tc.names[1]
+			a.configured["addr-cp-1"].Nodename, a.configured["addr-cp-2"].Nodename = tc.names[0], tc.names[1]
 			delete(a.configured, tc.silent)
 			var nodes []kruntime.Object
 			for name, uuid := range tc.nodes {
@@ -282,7 +283,7 @@ func TestCachedStateWithDuplicateHostname(t *testing.T) {
 			}
 		})
 		a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset(node("k-1", "uuid-cp-1"))}
-		a.configured["addr-cp-1"].nodename = "k-1"
+		a.configured["addr-cp-1"].Nodename = "k-1"
 		s, _ := surveyor(t, a, cluster(), machineObject("cp-1"), w)
 		f, err := s.Cache().Cluster(t.Context(), home, 0)
 		if err != nil {
@@ -371,7 +372,7 @@ func TestNodeRegisteredBeforeTheResetEnds(t *testing.T) {
 		registered = true
 		return true, &corev1.NodeList{}, kube.Tracker().Add(node("cp-1", "uuid-cp-1"))
 	})
-	wiped := map[string]*fakeMachine{"addr-cp-1": {uuid: "uuid-cp-1", stage: "maintenance"}}
+	wiped := map[string]*fakeMachine{"addr-cp-1": {State: kit.State{UUID: "uuid-cp-1", Status: inStage("maintenance")}}}
 	s, _ := surveyor(t, &fakeAccess{blank: wiped, kube: kube}, cluster(), machineObject("cp-1", recorded))
 	f, err := s.Cluster(t.Context(), home, "uid-cp-1")
 	if err != nil {

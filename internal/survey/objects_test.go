@@ -17,6 +17,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 // revision is the revision of the test cluster. It must not change between releases, because records of failed changes store it.
@@ -359,7 +360,7 @@ func TestDuplicates(t *testing.T) {
 // A machine without a pin that turns out to be another one's hardware blocks both, although only its answer shows it.
 func TestDuplicateByObservedUUID(t *testing.T) {
 	machines := threeMembers()
-	machines["addr-new"] = &fakeMachine{uuid: "uuid-cp-1", bootID: "b", version: "v1.13.9", stage: "running"}
+	machines["addr-new"] = &fakeMachine{State: kit.State{UUID: "uuid-cp-1", BootID: "b", Version: "v1.13.9", Status: inStage("running")}}
 	s, _ := surveyor(t, &fakeAccess{configured: machines, kubeErr: errNoKube}, cluster(), machineObject("cp-1"),
 		machineObject("new", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.UUID = "" }))
 	f, err := s.Cluster(t.Context(), home, "")
@@ -379,7 +380,7 @@ func TestDuplicateByObservedUUID(t *testing.T) {
 // one that answers.
 func TestPinnedMachineIsNoDuplicateByObservedUUID(t *testing.T) {
 	machines := threeMembers()
-	machines["addr-cp-1"].uuid = "uuid-cp-2"
+	machines["addr-cp-1"].UUID = "uuid-cp-2"
 	s, _ := surveyor(t, &fakeAccess{configured: machines, kubeErr: errNoKube}, controlPlanes()...)
 	f, err := s.Cluster(t.Context(), home, "")
 	if err != nil {

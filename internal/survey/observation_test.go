@@ -11,13 +11,14 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 func TestObserve(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers()}
 	m := a.configured["addr-cp-1"]
-	m.config = talos.Config{Active: []byte("active"), Persistent: []byte("persistent")}
-	m.image.Schematic = "abc"
+	m.Config = talos.Config{Active: []byte("active"), Persistent: []byte("persistent")}
+	m.Image.Schematic = "abc"
 	s, _ := surveyor(t, a)
 
 	got, err := s.Observe(t.Context(), machineObject("cp-1"), a)
@@ -30,9 +31,9 @@ func TestObserve(t *testing.T) {
 			TalosVersion: facts.Of("v1.13.9"), Nodename: facts.Unknown[string](whyNotObserved), EtcdService: facts.Unknown[string](whyNotObserved),
 			Member: facts.Of(facts.MemberID(1)),
 		},
-		Config:            facts.Of(m.config),
-		Etcd:              facts.Of(*m.etcd),
-		Image:             facts.Of(m.image),
+		Config:            facts.Of(m.Config),
+		Etcd:              facts.Of(m.Etcd),
+		Image:             facts.Of(m.Image),
 		HardwareAddresses: facts.Of[[]string](nil),
 		Volumes:           facts.Of[[]facts.Volume](nil),
 	}
@@ -70,7 +71,7 @@ func TestObserveCallBudget(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			a := &fakeAccess{configured: threeMembers()}
 			m := a.configured["addr-cp-1"]
-			m.image.Schematic = "abc"
+			m.Image.Schematic = "abc"
 			s, _ := surveyor(t, a)
 			look := func() Observation {
 				t.Helper()
@@ -90,12 +91,12 @@ func TestObserveCallBudget(t *testing.T) {
 				t.Errorf("the schematic was forgotten: %+v", o.Image)
 			}
 
-			m.bootID, m.image.Schematic = "another boot", "def"
+			m.BootID, m.Image.Schematic = "another boot", "def"
 			if o := look(); !facts.Is(o.Image, talos.Image{Schematic: "def"}) {
 				t.Errorf("the schematic after a boot: got %+v, want def", o.Image)
 			}
 			s.Cache().Forget(tc.object.GetUID())
-			m.image.Schematic = "ghi"
+			m.Image.Schematic = "ghi"
 			if o := look(); !facts.Is(o.Image, talos.Image{Schematic: "ghi"}) {
 				t.Errorf("the schematic of a forgotten machine: got %+v, want ghi", o.Image)
 			}
@@ -115,7 +116,7 @@ func TestObserveErrors(t *testing.T) {
 		"Foreign": {"It is of another cluster.", &fakeAccess{blank: map[string]*fakeMachine{"addr-cp-1": nil}}, talos.WrongCluster},
 		"Booting": {
 			"It has no configuration yet and does not wait for one.",
-			&fakeAccess{blank: map[string]*fakeMachine{"addr-cp-1": {uuid: "u", stage: "booting"}}},
+			&fakeAccess{blank: map[string]*fakeMachine{"addr-cp-1": {State: kit.State{UUID: "u", Status: inStage("booting")}}}},
 			talos.NotReady,
 		},
 		"Skewed": {
@@ -123,17 +124,13 @@ func TestObserveErrors(t *testing.T) {
 			&fakeAccess{configured: map[string]*fakeMachine{"addr-cp-1": refusing(talos.ClockSkew)}},
 			talos.ClockSkew,
 		},
-		"Nameless": {"It is blank and does not tell which machine it is.", &fakeAccess{blank: map[string]*fakeMachine{"addr-cp-1": {
-			stage: "maintenance", fail: map[string]error{"System": failed(talos.Timeout)},
-		}}}, talos.Timeout},
+		"Nameless": {"It is blank and does not tell which machine it is.", &fakeAccess{blank: map[string]*fakeMachine{"addr-cp-1": {State: kit.State{Status: inStage("maintenance")}, fail: map[string]error{"System": failed(talos.Timeout)}}}}, talos.Timeout},
 		"Mispinned": {
 			"It is blank, and not the one that was pinned.",
 			&fakeAccess{blank: map[string]*fakeMachine{"addr-cp-1": refusing(talos.FingerprintMismatch)}},
 			talos.FingerprintMismatch,
 		},
-		"NoStage": {"It does not tell its stage.", &fakeAccess{configured: map[string]*fakeMachine{"addr-cp-1": {
-			uuid: "uuid-cp-1", fail: map[string]error{"Status": failed(talos.Timeout)},
-		}}}, talos.Timeout},
+		"NoStage": {"It does not tell its stage.", &fakeAccess{configured: map[string]*fakeMachine{"addr-cp-1": {State: kit.State{UUID: "uuid-cp-1"}, fail: map[string]error{"Status": failed(talos.Timeout)}}}}, talos.Timeout},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -180,9 +177,7 @@ func TestObserveUsesPinnedFingerprint(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			a := &fakeAccess{blank: map[string]*fakeMachine{"addr-cp-1": {
-				uuid: "uuid-cp-1", stage: "maintenance", version: "v1.13.9", image: talos.Image{Platform: "nocloud"},
-			}}}
+			a := &fakeAccess{blank: map[string]*fakeMachine{"addr-cp-1": {State: kit.State{UUID: "uuid-cp-1", Status: inStage("maintenance"), Version: "v1.13.9", Image: talos.Image{Platform: "nocloud"}}}}}
 			s, _ := surveyor(t, a)
 			o, err := s.Observe(t.Context(), tc.object, a)
 			if err != nil {

@@ -82,7 +82,7 @@ func TestKubernetesUpgrade(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			a := &fakeAccess{
-				configured: map[string]*fakeMachine{"192.0.2.1": {pods: tc.pods}, "192.0.2.2": {kubelet: tc.worker}, "192.0.2.3": {kubelet: tc.worker}},
+				configured: map[string]*fakeMachine{"192.0.2.1": {State: kit.State{Pods: tc.pods}}, "192.0.2.2": {State: kit.State{Kubelet: tc.worker}}, "192.0.2.3": {State: kit.State{Kubelet: tc.worker}}},
 				objects: dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(),
 					map[schema.GroupVersionResource]string{contexts: "PodSchedulingContextList"}, tc.objects...),
 			}
@@ -109,10 +109,10 @@ func TestUnknownUpgrade(t *testing.T) {
 		kube       error
 		want       string
 	}{
-		"Silent": {&fakeMachine{pods: whole}, &fakeMachine{fail: map[string]error{"Kubelet": errBoom}}, nil, "cannot check w-1"},
+		"Silent": {&fakeMachine{State: kit.State{Pods: whole}}, &fakeMachine{fail: map[string]error{"Kubelet": errBoom}}, nil, "cannot check w-1"},
 		"NoPods": {&fakeMachine{fail: map[string]error{"StaticPods": errBoom}}, &fakeMachine{}, nil, "cannot check cp-1"},
 		"Down":   {&fakeMachine{}, &fakeMachine{}, nil, "it is not running an API server"},
-		"Closed": {&fakeMachine{pods: whole}, &fakeMachine{}, errBoom, "cannot check for objects"},
+		"Closed": {&fakeMachine{State: kit.State{Pods: whole}}, &fakeMachine{}, errBoom, "cannot check for objects"},
 	} {
 		a := &fakeAccess{configured: map[string]*fakeMachine{"192.0.2.1": tc.cp, "192.0.2.2": tc.worker}, kubeErr: tc.kube}
 		got, err := removedFeatures(t.Context(), a, []facts.Machine{
@@ -168,9 +168,9 @@ func TestKubernetesUpgradePreflight(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			machines := threeMembers()
 			for _, m := range machines {
-				m.pods = []talos.StaticPod{{Name: "kube-apiserver", Command: []string{"/usr/local/bin/kube-apiserver"}}}
+				m.Pods = []talos.StaticPod{{Name: "kube-apiserver", Command: []string{"/usr/local/bin/kube-apiserver"}}}
 			}
-			machines["addr-w-1"] = &fakeMachine{uuid: "uuid-w-1", stage: "running", kubelet: talos.Kubelet{FeatureGates: []string{tc.gate}}}
+			machines["addr-w-1"] = &fakeMachine{State: kit.State{UUID: "uuid-w-1", Status: inStage("running"), Kubelet: talos.Kubelet{FeatureGates: []string{tc.gate}}}}
 			if tc.silent {
 				machines["addr-w-1"].fail = map[string]error{"Kubelet": failed(talos.Unreachable)}
 			}
@@ -181,7 +181,7 @@ func TestKubernetesUpgradePreflight(t *testing.T) {
 				}), node("leftover", "uuid-"+tc.unknownNode)),
 			}
 			for _, m := range machines {
-				m.omni = tc.omni
+				m.Omni = tc.omni
 			}
 			c := cluster()
 			c.Spec.ForProvider.Versions = v1alpha1.ClusterVersions{Talos: stdcmp.Or(tc.talos, "v1.13.9"), Kubernetes: tc.declares}

@@ -20,14 +20,16 @@ func TestProbe(t *testing.T) {
 		unchanged bool
 	}{
 		"Nothing":     {func(*fakeMachine, *kubefake.Clientset) {}, true},
-		"Writes":      {func(m *fakeMachine, _ *kubefake.Clientset) { m.etcd.RaftIndex, m.etcd.InUse = 99, 99 }, true},
-		"Leader":      {func(m *fakeMachine, _ *kubefake.Clientset) { m.etcd.Leader = 2 }, false},
-		"Term":        {func(m *fakeMachine, _ *kubefake.Clientset) { m.etcd.Term++ }, false},
-		"Alarm":       {func(m *fakeMachine, _ *kubefake.Clientset) { m.etcd.Errors = []string{"memberID:1 alarm:NOSPACE"} }, false},
-		"Growth":      {func(m *fakeMachine, _ *kubefake.Clientset) { m.etcd.Size = 1 << 30 }, false},
-		"OtherMember": {func(m *fakeMachine, _ *kubefake.Clientset) { m.etcd.Member = 9 }, false},
-		"NewLearner":  {func(m *fakeMachine, _ *kubefake.Clientset) { m.members = append(m.members, talos.Member{ID: 9}) }, false},
-		"Unreachable": {func(m *fakeMachine, _ *kubefake.Clientset) { m.etcd = nil }, false},
+		"Writes":      {func(m *fakeMachine, _ *kubefake.Clientset) { m.Etcd.RaftIndex, m.Etcd.InUse = 99, 99 }, true},
+		"Leader":      {func(m *fakeMachine, _ *kubefake.Clientset) { m.Etcd.Leader = 2 }, false},
+		"Term":        {func(m *fakeMachine, _ *kubefake.Clientset) { m.Etcd.Term++ }, false},
+		"Alarm":       {func(m *fakeMachine, _ *kubefake.Clientset) { m.Etcd.Errors = []string{"memberID:1 alarm:NOSPACE"} }, false},
+		"Growth":      {func(m *fakeMachine, _ *kubefake.Clientset) { m.Etcd.Size = 1 << 30 }, false},
+		"OtherMember": {func(m *fakeMachine, _ *kubefake.Clientset) { m.Etcd.Member = 9 }, false},
+		"NewLearner":  {func(m *fakeMachine, _ *kubefake.Clientset) { m.Members = append(m.Members, talos.Member{ID: 9}) }, false},
+		"Unreachable": {func(m *fakeMachine, _ *kubefake.Clientset) {
+			m.fail = map[string]error{"EtcdStatus": failed(talos.Unreachable)}
+		}, false},
 		"APIDown": {func(_ *fakeMachine, k *kubefake.Clientset) {
 			k.PrependReactor("list", "nodes", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, errors.New("down") })
 		}, false},

@@ -17,6 +17,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 // sameFacts compares facts with what is unknown and why.
@@ -49,13 +50,13 @@ func controlPlanes() []client.Object {
 func TestReachableCluster(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset(node("k-1", "UUID-CP-1"), node("k-2", "uuid-cp-2"))}
 	for i := 1; i <= 3; i++ {
-		a.configured[fmt.Sprintf("addr-cp-%d", i)].nodename = fmt.Sprintf("k-%d", i)
+		a.configured[fmt.Sprintf("addr-cp-%d", i)].Nodename = fmt.Sprintf("k-%d", i)
 	}
 	for _, m := range a.configured { // as etcd says it, and all members do
-		m.etcd.Errors = []string{"memberID:2 alarm:NOSPACE ", "memberID:1 alarm:CORRUPT "}
+		m.Etcd.Errors = []string{"memberID:2 alarm:NOSPACE ", "memberID:1 alarm:CORRUPT "}
 	}
-	a.configured["addr-cp-2"].alarms = []talos.Alarm{{Member: 2, Name: "NOSPACE"}}
-	a.configured["addr-cp-3"].alarms = []talos.Alarm{{Member: 2, Name: "NOSPACE"}, {Member: 1, Name: "CORRUPT"}}
+	a.configured["addr-cp-2"].Alarms = []talos.Alarm{{Member: 2, Name: "NOSPACE"}}
+	a.configured["addr-cp-3"].Alarms = []talos.Alarm{{Member: 2, Name: "NOSPACE"}, {Member: 1, Name: "CORRUPT"}}
 	s, _ := surveyor(t, a, controlPlanes()...)
 
 	got, err := s.Cluster(t.Context(), home, "")
@@ -129,8 +130,8 @@ func TestLearnerInMemberLists(t *testing.T) {
 	machines := threeMembers()
 	delete(machines, "addr-cp-3")
 	for _, m := range machines {
-		for i := range m.members {
-			m.members[i].Learner = m.members[i].ID == 3
+		for i := range m.Members {
+			m.Members[i].Learner = m.Members[i].ID == 3
 		}
 	}
 	s, _ := surveyor(t, &fakeAccess{configured: machines, kubeErr: errNoKube}, controlPlanes()...)
@@ -180,7 +181,7 @@ func TestUnknownStaysUnknown(t *testing.T) {
 			reason: "A machine without configuration that is not waiting for one may be on its way to anything.",
 			change: func(a *fakeAccess) {
 				delete(a.configured, "addr-cp-2")
-				a.blank = map[string]*fakeMachine{"addr-cp-2": {uuid: "uuid-cp-2", stage: "booting"}}
+				a.blank = map[string]*fakeMachine{"addr-cp-2": {State: kit.State{UUID: "uuid-cp-2", Status: inStage("booting")}}}
 			},
 			check: func(t *testing.T, f facts.Cluster) { unknown(t, "live", f.Machines[1].Live) },
 		},
@@ -318,7 +319,7 @@ func TestHealth(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}
-			a.configured["addr-cp-2"].etcd = &tc.status
+			a.configured["addr-cp-2"].Etcd = tc.status
 			s, _ := surveyor(t, a, controlPlanes()...)
 			f, err := s.Cluster(t.Context(), home, "")
 			if err != nil {
@@ -343,7 +344,7 @@ func TestMaintenanceModeMachine(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			m := &fakeMachine{uuid: "uuid-cp-1", stage: "maintenance", version: tc.version, fail: tc.fail}
+			m := &fakeMachine{State: kit.State{UUID: "uuid-cp-1", Status: inStage("maintenance"), Version: tc.version}, fail: tc.fail}
 			a := &fakeAccess{blank: map[string]*fakeMachine{"addr-cp-1": m}, kube: kubefake.NewClientset()}
 			s, _ := surveyor(t, a, cluster(), machineObject("cp-1", func(m *v1alpha1.TalosMachine) {
 				m.Spec.ForProvider.MaintenanceFingerprint = "pin"
@@ -367,7 +368,7 @@ func TestMaintenanceModeMachine(t *testing.T) {
 }
 
 func TestWorkersAreNotQueriedForEtcd(t *testing.T) {
-	w := &fakeMachine{uuid: "uuid-w", bootID: "b", version: "v1.13.9", stage: "running"}
+	w := &fakeMachine{State: kit.State{UUID: "uuid-w", BootID: "b", Version: "v1.13.9", Status: inStage("running")}}
 	a := &fakeAccess{configured: map[string]*fakeMachine{"addr-w": w}, kube: kubefake.NewClientset()}
 	s, _ := surveyor(t, a, cluster(), machineObject("w", worker))
 	f, err := s.Cluster(t.Context(), home, "")
@@ -498,7 +499,7 @@ func TestWorkerSurveySkipsUnrelatedWorkers(t *testing.T) {
 	)}
 	objects := []client.Object{cluster(), machineObject("cp-1")}
 	for _, name := range []string{"w-1", "w-2", "w-3"} {
-		a.configured["addr-"+name] = &fakeMachine{uuid: "uuid-" + name, stage: "running"}
+		a.configured["addr-"+name] = &fakeMachine{State: kit.State{UUID: "uuid-" + name, Status: inStage("running")}}
 		m := machineObject(name, worker)
 		if name != "w-1" {
 			if err := m.SetChangeRecord(v1alpha1.ChangeRecord{Change: "c1"}); err != nil {
@@ -507,10 +508,10 @@ func TestWorkerSurveySkipsUnrelatedWorkers(t *testing.T) {
 		}
 		objects = append(objects, m)
 	}
-	a.configured["addr-w-4"] = &fakeMachine{uuid: "uuid-w-4", stage: "running"}
+	a.configured["addr-w-4"] = &fakeMachine{State: kit.State{UUID: "uuid-w-4", Status: inStage("running")}}
 	objects = append(objects, machineObject("w-4", worker, recorded))
 	for _, name := range []string{"w-5", "w-6", "w-7", "w-8"} {
-		a.configured["addr-"+name] = &fakeMachine{uuid: "uuid-" + name, stage: "running"}
+		a.configured["addr-"+name] = &fakeMachine{State: kit.State{UUID: "uuid-" + name, Status: inStage("running")}}
 		objects = append(objects, machineObject(name, worker, func(m *v1alpha1.TalosMachine) {
 			m.Status.AtProvider.NodeName = name
 			if name == "w-8" {

@@ -73,9 +73,13 @@ func (a API) call(op string, handle func() error) error {
 }
 
 // write performs and records a call that changes the machine. op is the method name, optionally with an argument in parentheses.
-func (a API) write(op string, effect func() error) error {
+// Only OnChange receives the other arguments.
+func (a API) write(op string, effect func() error, args ...string) error {
 	method, _, _ := strings.Cut(op, "(")
 	return a.call(method, func() error {
+		if a.m.OnChange != nil {
+			a.m.OnChange(strings.Join(append([]string{op}, args...), " "))
+		}
 		takesEffect, err := true, error(nil)
 		if a.m.Fault != nil {
 			takesEffect, err = a.m.Fault(op)
@@ -89,8 +93,8 @@ func (a API) write(op string, effect func() error) error {
 }
 
 // change is write for an effect that cannot fail.
-func (a API) change(op string, effect func()) error {
-	return a.write(op, func() error { effect(); return nil })
+func (a API) change(op string, effect func(), args ...string) error {
+	return a.write(op, func() error { effect(); return nil }, args...)
 }
 
 // read returns the state from which kit.Answers serves a read.
@@ -162,7 +166,7 @@ func (a API) ApplyConfig(_ context.Context, data []byte, mode talos.Mode) (talos
 		if m.cluster.OnConfig != nil && mode == talos.NoReboot {
 			m.cluster.OnConfig(m)
 		}
-	})
+	}, string(data))
 }
 
 // resetNodename makes the hostname of a new configuration take effect.
@@ -184,7 +188,7 @@ func (a API) TryConfig(_ context.Context, data []byte, revertAfter time.Duration
 		if m.cluster.OnConfig != nil {
 			m.cluster.OnConfig(m)
 		}
-	})
+	}, string(data), revertAfter.String())
 }
 
 // Bootstrap starts a new etcd cluster, unless the machine has etcd data.
@@ -281,7 +285,7 @@ func (a API) Reset(_ context.Context, o talos.ResetOptions) error {
 		if !m.IgnoresReset {
 			m.Stage = Resetting
 		}
-	})
+	}, o.Wipe...)
 }
 
 // Reboot the machine.
@@ -361,7 +365,7 @@ func (a API) PullImage(_ context.Context, image string, _ talos.ImageStore) erro
 			return a.fail("pull an image", talos.Rejected, image+": not found")
 		}
 		return nil
-	})
+	}, image)
 }
 
 // InstallTalos installs the version that the tag of the image names, in the place of the one that does not run.
@@ -384,7 +388,7 @@ func (a API) InstallTalos(ctx context.Context, image string) error {
 			m.cluster.Violatedf("%s had %s installed for its next boot, and %s takes the place of the version that runs", m.Name, m.Next, image)
 		}
 		return a.install(image)
-	})
+	}, image)
 }
 
 func (a API) install(image string) error {
@@ -415,5 +419,5 @@ func (a API) UpgradeTalos(_ context.Context, image string, mode talos.RebootMode
 			a.m.Stage, a.m.RebootMode = Rebooting, mode
 		}
 		return err
-	})
+	}, image)
 }

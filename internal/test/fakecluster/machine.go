@@ -72,6 +72,8 @@ type Machine struct {
 	Imageless      bool        // denies Image
 	// Fault, if set, determines the result of each write and whether the write takes effect.
 	Fault func(op string) (takesEffect bool, err error)
+	// OnChange, if set, receives each write with its arguments.
+	OnChange func(call string)
 	// AfterCall, if set, runs after each call that reached the machine, until it returns true.
 	AfterCall func(op string) (done bool)
 
