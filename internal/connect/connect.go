@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"strings"
 	"sync"
 	"time"
@@ -149,11 +150,7 @@ func (c *Connector) read(ctx context.Context, cluster *v1alpha1.TalosCluster, le
 // evictStale drops the entries that are due for renewal. Existing clusters get a new entry on next use, and deleted ones free their
 // memory.
 func (c *Connector) evictStale(now time.Time) {
-	for uid, a := range c.opened {
-		if !now.Before(a.renewAt) {
-			delete(c.opened, uid)
-		}
-	}
+	maps.DeleteFunc(c.opened, func(_ types.UID, a *Access) bool { return !now.Before(a.renewAt) })
 }
 
 // PKI returns the secrets bundle of a cluster with its history, and the Secret that holds it.

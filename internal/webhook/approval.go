@@ -10,6 +10,7 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	ctrlwebhook "sigs.k8s.io/controller-runtime/pkg/webhook"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
@@ -154,21 +155,6 @@ func (d *document) approvedMachines() []approval.Machine {
 	return out
 }
 
-// A machineList is the list of control planes or of one pool in a topology.
-type machineList struct {
-	role     v1alpha1.MachineRole
-	path     []string
-	machines []topology.Machine
-}
-
-func (d *document) machineLists() []machineList {
-	out := []machineList{{role: v1alpha1.RoleControlPlane, path: []string{"f:controlPlanes"}, machines: d.Spec.ControlPlanes.Machines}}
-	for _, p := range d.Spec.Pools {
-		out = append(out, machineList{role: v1alpha1.RoleWorker, path: []string{"f:pools", listKey(p.Name)}, machines: p.Machines})
-	}
-	return out
-}
-
 // listKey returns the managedFields key of a list element with the given name.
 func listKey(name string) string { return fmt.Sprintf(`k:{"name":%q}`, name) }
 
@@ -196,7 +182,8 @@ func (d *document) isAppliedBy(manager string, m approval.Machine, field string)
 			continue
 		}
 		var fields map[string]any
-		if json.Unmarshal(entry.FieldsV1.Raw, &fields) == nil && hasFieldPath(fields, d.fieldPath(m, field)) {
+		err := json.Unmarshal(entry.FieldsV1.Raw, &fields)
+		if _, found, _ := unstructured.NestedMap(fields, d.fieldPath(m, field)...); found && err == nil {
 			return true
 		}
 	}
@@ -205,21 +192,14 @@ func (d *document) isAppliedBy(manager string, m approval.Machine, field string)
 
 // fieldPath returns the managedFields path of a field of a machine.
 func (d *document) fieldPath(m approval.Machine, field string) []string {
-	for _, l := range d.machineLists() {
-		if string(l.role) == m.Role && slices.ContainsFunc(l.machines, func(t topology.Machine) bool { return t.Name == m.Name }) {
-			return slices.Concat([]string{"f:spec"}, l.path, []string{"f:machines", listKey(m.Name), "f:" + field})
+	isNamed := func(t topology.Machine) bool { return t.Name == m.Name }
+	if m.Role == string(v1alpha1.RoleControlPlane) && slices.ContainsFunc(d.Spec.ControlPlanes.Machines, isNamed) {
+		return []string{"f:spec", "f:controlPlanes", "f:machines", listKey(m.Name), "f:" + field}
+	}
+	for _, p := range d.Spec.Pools {
+		if m.Role == string(v1alpha1.RoleWorker) && slices.ContainsFunc(p.Machines, isNamed) {
+			return []string{"f:spec", "f:pools", listKey(p.Name), "f:machines", listKey(m.Name), "f:" + field}
 		}
 	}
 	return []string{"f:spec", "f:forProvider", "f:" + field}
-}
-
-func hasFieldPath(fields map[string]any, path []string) bool {
-	for _, step := range path {
-		below, ok := fields[step].(map[string]any)
-		if !ok {
-			return false
-		}
-		fields = below
-	}
-	return true
 }

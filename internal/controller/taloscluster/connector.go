@@ -32,14 +32,9 @@ type Locks interface {
 
 // A connector creates one external client per reconcile. It is immutable and shared by all reconciles.
 type connector struct {
-	usage Tracker
+	usage resource.ModernTracker
 	open  wiring.Opener
 	with  external
-}
-
-// A Tracker records that a managed resource uses its ProviderConfig.
-type Tracker interface {
-	Track(ctx context.Context, mg resource.ModernManaged) error
 }
 
 // Connect tracks the ProviderConfig usage and creates the clients of the cluster. It skips both for a cluster that is being deleted. A
@@ -62,6 +57,3 @@ func (c *connector) Connect(ctx context.Context, mg *v1alpha1.TalosCluster) (man
 	e.access = access
 	return &e, nil
 }
-
-// Disconnect does nothing, because connections are pooled across reconciles.
-func (c *connector) Disconnect(context.Context) error { return nil }

@@ -125,11 +125,8 @@ func alarmMessage(f facts.Cluster) string {
 
 // viewOf returns the status that a member reported about itself, or an empty view if it did not respond.
 func viewOf(f facts.Cluster, id facts.MemberID) facts.View {
-	i := slices.IndexFunc(f.Etcd.Views, func(v facts.View) bool { return v.Self == id })
-	if i < 0 {
-		return facts.View{}
-	}
-	return f.Etcd.Views[i]
+	view, _ := facts.Find(f.Etcd.Views, func(v facts.View) bool { return v.Self == id })
+	return view
 }
 
 // databaseMiB returns the database size of a member in MiB. It rounds up by at most about an eighth, because every status change triggers

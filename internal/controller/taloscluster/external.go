@@ -142,8 +142,8 @@ func (e *external) nextTask(
 	if err != nil {
 		return nil, err
 	}
-	if meta.GetExternalName(c) == "" {
-		return e.externalNameTask(p), nil
+	if meta.GetExternalName(c) == "" { // The provider has crashed between creating the PKI and recording the name.
+		return e.annotationTask(meta.AnnotationKeyExternalName, p.bundle.ClusterID(), "the cluster ID"), nil
 	}
 	if !p.isProtected() {
 		return func(ctx context.Context, _ *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
@@ -158,8 +158,8 @@ func (e *external) nextTask(
 	if t := e.bootstrapTask(c, d); t != nil {
 		return t, nil
 	}
-	if v := upgrade.NextKubelets(f, c.GetAnnotations()[v1alpha1.AnnotationKubelets]); v != "" {
-		return e.kubeletVersionTask(v), nil
+	if v := upgrade.NextKubelets(f, c.GetAnnotations()[v1alpha1.AnnotationKubelets]); v != "" { // This triggers a reconcile of all machines.
+		return e.annotationTask(v1alpha1.AnnotationKubelets, v, "the Kubernetes version that kubelets may run"), nil
 	}
 	if lock.Of(holderOf(c)) != nil {
 		return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
@@ -180,21 +180,11 @@ func (e *external) nextTask(
 	return e.pkiErrorTask(ctx, c, p), nil
 }
 
-// externalNameTask sets the external name if the provider crashed after creating the PKI and before recording the name.
-func (e *external) externalNameTask(p *clusterPKI) task {
+// annotationTask returns a task that records a value in an annotation of the cluster. An empty value removes the annotation.
+func (e *external) annotationTask(key, value, subject string) task {
 	return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-		if err := e.annotate(ctx, c, meta.AnnotationKeyExternalName, p.bundle.ClusterID()); err != nil {
-			return managed.ExternalUpdate{}, fmt.Errorf("cannot record the cluster ID: %w", err)
-		}
-		return managed.ExternalUpdate{}, nil
-	}
-}
-
-// kubeletVersionTask records the Kubernetes version that kubelets may now run. The annotation triggers a reconcile of all machines.
-func (e *external) kubeletVersionTask(version string) task {
-	return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-		if err := e.annotate(ctx, c, v1alpha1.AnnotationKubelets, version); err != nil {
-			return managed.ExternalUpdate{}, fmt.Errorf("cannot record the Kubernetes version that kubelets may run: %w", err)
+		if err := e.annotate(ctx, c, key, value); err != nil {
+			return managed.ExternalUpdate{}, fmt.Errorf("cannot record %s: %w", subject, err)
 		}
 		return managed.ExternalUpdate{}, nil
 	}

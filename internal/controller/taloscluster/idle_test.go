@@ -28,7 +28,7 @@ func TestIsIdle(t *testing.T) {
 		"Degraded":       {untrue: v1alpha1.TypeEtcdHealthy},
 		"RollingOut":     {untrue: v1alpha1.TypeRolledOut},
 		"Locked":         {lock: &clusterlock.Info{}},
-		"HasTask":        {todo: (&external{}).clearRenewalRequest},
+		"HasTask":        {todo: (&external{}).annotationTask("key", "value", "a value")},
 		"RenewalPending": {annotations: map[string]string{v1alpha1.AnnotationRenewCredentials: "2200-01-01T00:00:00Z"}},
 		"OlderFacts":     {age: time.Second},
 	} {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
-	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -128,10 +127,5 @@ func (e *external) firstManifestsTask(c *v1alpha1.TalosCluster, f facts.Cluster)
 	if nextManifests(c, f) != upgrade.RecordManifests {
 		return nil
 	}
-	return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-		if err := e.annotate(ctx, c, v1alpha1.AnnotationManifests, upgrade.ManifestVersions(f)); err != nil {
-			return managed.ExternalUpdate{}, fmt.Errorf("cannot record the CoreDNS and kube-proxy versions: %w", err)
-		}
-		return managed.ExternalUpdate{}, nil
-	}
+	return e.annotationTask(v1alpha1.AnnotationManifests, upgrade.ManifestVersions(f), "the CoreDNS and kube-proxy versions")
 }

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
-
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 )
@@ -47,13 +45,5 @@ func (e *external) endRenewalTask(ctx context.Context, c *v1alpha1.TalosCluster,
 	if err != nil || len(writes) > 0 {
 		return nil, err
 	}
-	return e.clearRenewalRequest, nil
-}
-
-// clearRenewalRequest removes the renewal annotation after new credentials have been published.
-func (e *external) clearRenewalRequest(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-	if err := e.annotate(ctx, c, v1alpha1.AnnotationRenewCredentials, ""); err != nil {
-		return managed.ExternalUpdate{}, fmt.Errorf("cannot record that the credentials were renewed: %w", err)
-	}
-	return managed.ExternalUpdate{}, nil
+	return e.annotationTask(v1alpha1.AnnotationRenewCredentials, "", "that the credentials were renewed"), nil
 }

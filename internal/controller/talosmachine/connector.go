@@ -17,16 +17,11 @@ import (
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 )
 
-// A tracker records that a machine uses its provider config.
-type tracker interface {
-	Track(ctx context.Context, mg resource.ModernManaged) error
-}
-
 // A connector creates the external client for each reconcile of a machine.
 type connector struct {
 	parts
 
-	usage       tracker
+	usage       resource.ModernTracker
 	openCluster wiring.Opener
 }
 

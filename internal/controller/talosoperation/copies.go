@@ -29,16 +29,10 @@ func (p *reconcileState) copyKey() string {
 
 // observeCopies adds the copies that this restore has saved, and the stopped members that have no data. The store is the only record of the
 // copies, so a crash cannot make the restore count a copy that does not exist.
-func (p *reconcileState) observeCopies(
-	ctx context.Context,
-	clients wiring.Clients,
-	f facts.Cluster,
-	keeper *snapshotstore.Repository,
-	r *restore.Restore,
-) error {
+func (p *reconcileState) observeCopies(ctx context.Context, clients wiring.Clients, f facts.Cluster, r *restore.Restore) error {
 	// Check this before listing the store. Otherwise, a copy that finishes in between would be made twice.
 	p.copyRuns = p.background.Running(p.copyKey())
-	saved, err := keeper.Copies(ctx, snapshotName(p.op))
+	saved, err := p.keeper.Copies(ctx, snapshotName(p.op))
 	if err != nil {
 		return err
 	}
@@ -68,13 +62,7 @@ func (p *reconcileState) observeCopies(
 
 // saveNext starts to copy the etcd data of the next unsaved machine in the background, and reports the previous failure if there is one.
 func (p *reconcileState) saveNext(
-	ctx context.Context,
-	cluster *v1alpha1.TalosCluster,
-	clients wiring.Clients,
-	f facts.Cluster,
-	keeper *snapshotstore.Repository,
-	r restore.Restore,
-	message string,
+	ctx context.Context, clients wiring.Clients, f facts.Cluster, r restore.Restore, message string,
 ) (reconcile.Result, error) {
 	if r.Named == "" && r.Snapshot != "" && !r.HasStarted(f) { // The new copy may be more recent than the selected snapshot.
 		p.record.Restore = v1alpha1.RestoreRecord{}
@@ -86,10 +74,10 @@ func (p *reconcileState) saveNext(
 	call := act.Call{Step: step.Snapshot, With: source.Machine.Name}
 	last, failure := p.background.Last(p.copyKey())
 	if !p.copyRuns {
-		s := p.describeCopy(cluster, source, len(r.Copies)+1)
+		s := p.describeCopy(source, len(r.Copies)+1)
 		s.Copy.Foreign = etcd.HasOldData(f, source.Machine)
 		save := func(ctx context.Context) error {
-			return saveCopy(ctx, keeper, clients.Machine(source.Machine.Address), source, s)
+			return saveCopy(ctx, p.keeper, clients.Machine(source.Machine.Address), source, s)
 		}
 		if !p.startTransfer(act.Restores, p.copyKey(), call, save) && (failure == nil || last != call) {
 			return reconcile.Result{RequeueAfter: p.wait}, nil
@@ -107,12 +95,12 @@ func (p *reconcileState) saveNext(
 }
 
 // describeCopy returns the description of the nth copy, without the fields that depend on its content.
-func (p *reconcileState) describeCopy(cluster *v1alpha1.TalosCluster, source restore.Source, n int) snapshotstore.Snapshot {
+func (p *reconcileState) describeCopy(source restore.Source, n int) snapshotstore.Snapshot {
 	live, _ := source.Machine.Live.Get()
 	version, _ := live.TalosVersion.Get()
 	at := source.Position
 	return snapshotstore.Snapshot{
-		Name: fmt.Sprintf("%s-%d-%s", snapshotName(p.op), n, source.Machine.Name), ClusterID: meta.GetExternalName(cluster),
+		Name: fmt.Sprintf("%s-%d-%s", snapshotName(p.op), n, source.Machine.Name), ClusterID: meta.GetExternalName(p.cluster),
 		TakenAt: p.clock.Now().UTC(), Machine: source.Machine.Name, TalosVersion: version,
 		Copy: snapshotstore.Copy{SavedBy: snapshotName(p.op), BootID: at.BootID, Responds: at.Responds, Index: at.Index},
 	}

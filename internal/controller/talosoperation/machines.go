@@ -28,7 +28,7 @@ import (
 )
 
 // reconcileMachines advances an operation that processes machines in order, by one step for each current machine.
-func (p *reconcileState) reconcileMachines(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
+func (p *reconcileState) reconcileMachines(ctx context.Context, f facts.Cluster) (reconcile.Result, error) {
 	if stale, err := p.loadTargets(ctx, f); err != nil || stale {
 		return reconcile.Result{RequeueAfter: min(requeue.Soon, p.wait)}, err
 	}
@@ -36,16 +36,14 @@ func (p *reconcileState) reconcileMachines(ctx context.Context, cluster *v1alpha
 		return reconcile.Result{}, err
 	}
 	next := operation.Next(f, p.request)
-	f = p.withLocalVolumes(ctx, cluster, f, p.request.AtRisk(f))
+	f = p.withLocalVolumes(ctx, f, p.request.AtRisk(f))
 	p.steps = p.request.Steps(f)
 	started := slices.DeleteFunc(slices.Clone(next), func(id facts.MachineID) bool { return p.request.Turns[id].BootID == "" })
-	return p.advance(ctx, cluster, f, next, started)
+	return p.advance(ctx, f, next, started)
 }
 
 // advance ends the operation, or continues with the machines in next. started is the subset of next that is already in progress.
-func (p *reconcileState) advance(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, next, started []facts.MachineID,
-) (reconcile.Result, error) {
+func (p *reconcileState) advance(ctx context.Context, f facts.Cluster, next, started []facts.MachineID) (reconcile.Result, error) {
 	switch {
 	case len(next) == 0 && p.hasSucceeded(): // The deadline no longer applies.
 		return reconcile.Result{}, p.succeed(ctx, f)
@@ -63,7 +61,7 @@ func (p *reconcileState) advance(
 	if p.request.Down == step.Install && len(next) > 0 {
 		return p.reinstall(ctx, next[0])
 	}
-	return p.runAll(ctx, cluster, next, operation.MaxConcurrent(f, p.request))
+	return p.runAll(ctx, next, operation.MaxConcurrent(f, p.request))
 }
 
 // succeed ends an operation that has finished with every machine.
@@ -206,13 +204,11 @@ func (p *reconcileState) failDeletedMachines(machines []v1alpha1.TalosMachine) {
 }
 
 // runAll advances the given machines by one step. maxConcurrent limits how many workers of the cluster are disrupted at once.
-func (p *reconcileState) runAll(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, next []facts.MachineID, maxConcurrent int,
-) (reconcile.Result, error) {
+func (p *reconcileState) runAll(ctx context.Context, next []facts.MachineID, maxConcurrent int) (reconcile.Result, error) {
 	if len(next) == 0 {
 		return reconcile.Result{RequeueAfter: p.wait}, nil
 	}
-	clients, connectErr := p.open(ctx, cluster, false)
+	clients, connectErr := p.open(ctx, p.cluster, false)
 	var reports []report
 	for _, id := range next {
 		mg := p.machines[id]

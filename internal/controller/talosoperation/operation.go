@@ -23,6 +23,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/migrate"
+	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -50,6 +51,9 @@ type reconcileState struct {
 
 	op     *v1alpha1.TalosOperation
 	record v1alpha1.OperationRecord
+	// cluster is empty if the TalosCluster does not exist. keeper is its snapshot store, and is opened only for snapshots and restores.
+	cluster *v1alpha1.TalosCluster
+	keeper  *snapshotstore.Repository
 	// machines holds the target TalosMachines by ID.
 	machines map[facts.MachineID]*v1alpha1.TalosMachine
 	request  operation.Operation
@@ -72,7 +76,7 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	p := &reconcileState{reconciler: r, op: op, record: record}
+	p := &reconcileState{reconciler: r, op: op, record: record, cluster: &v1alpha1.TalosCluster{}}
 	before := op.Status.DeepCopy()
 	op.Status.BlockedDrain = nil
 	if record.Phase != "" {
@@ -97,14 +101,14 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 
 // runNextStep runs the next step for the kind of the operation.
 func (p *reconcileState) runNextStep(ctx context.Context) (reconcile.Result, error) {
-	key, cluster := clusterOf(p.op), &v1alpha1.TalosCluster{}
-	err := p.reader.Get(ctx, key, cluster)
+	key := clusterOf(p.op)
+	err := p.reader.Get(ctx, key, p.cluster)
 	isDeleted := kerrors.IsNotFound(err)
 	if err != nil && !isDeleted {
 		return reconcile.Result{}, fmt.Errorf("cannot get TalosCluster %q: %w", key.Name, err)
 	}
 	if !isDeleted {
-		if err := p.migrator.Run(ctx, cluster); err != nil {
+		if err := p.migrator.Run(ctx, p.cluster); err != nil {
 			return p.markStepFailed(err), nil
 		}
 	}
@@ -116,15 +120,15 @@ func (p *reconcileState) runNextStep(ctx context.Context) (reconcile.Result, err
 	switch p.op.Spec.Kind {
 	case v1alpha1.OperationSnapshot:
 		p.steps = operation.Operation{Down: step.Snapshot}.Steps(f)
-		return p.snapshot(ctx, cluster, f)
+		return p.snapshot(ctx, f)
 	case v1alpha1.OperationRestore:
-		return p.restore(ctx, cluster, f)
+		return p.restore(ctx, f)
 	case v1alpha1.OperationRotateCA:
-		return p.rotate(ctx, cluster, f)
+		return p.rotate(ctx, f)
 	case v1alpha1.OperationRenewCredentials:
-		return p.renew(ctx, cluster, f)
+		return p.renew(ctx, f)
 	default:
-		return p.reconcileMachines(ctx, cluster, f)
+		return p.reconcileMachines(ctx, f)
 	}
 }
 

@@ -15,9 +15,9 @@ import (
 
 // renew requests new credentials with an annotation on the TalosCluster. The operation succeeds when the TalosCluster controller has
 // removed that annotation.
-func (p *reconcileState) renew(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
+func (p *reconcileState) renew(ctx context.Context, f facts.Cluster) (reconcile.Result, error) {
 	p.steps = []string{"issue a kubeconfig and a talosconfig", "publish them in the connection Secret"}
-	_, pending := cluster.GetAnnotations()[v1alpha1.AnnotationRenewCredentials]
+	_, pending := p.cluster.GetAnnotations()[v1alpha1.AnnotationRenewCredentials]
 	switch {
 	case f.Gone, p.isEnding():
 		return reconcile.Result{}, p.stop(ctx)
@@ -25,7 +25,7 @@ func (p *reconcileState) renew(ctx context.Context, cluster *v1alpha1.TalosClust
 		return reconcile.Result{}, p.end(ctx, v1alpha1.OperationSucceeded)
 	case p.isPaused():
 		p.markPaused(nil)
-	case cluster.GetWriteConnectionSecretToReference() == nil:
+	case p.cluster.GetWriteConnectionSecretToReference() == nil:
 		return p.markStepFailed(errors.New("the TalosCluster does not publish credentials: set its spec.writeConnectionSecretToRef")), nil
 	case p.record.Asked:
 		p.markPlanned(nil)
@@ -33,8 +33,8 @@ func (p *reconcileState) renew(ctx context.Context, cluster *v1alpha1.TalosClust
 	default:
 		// Certificates record whole seconds. The request names the next second, so that it covers credentials from the current one.
 		request := map[string]string{v1alpha1.AnnotationRenewCredentials: p.clock.Now().Add(time.Second).UTC().Format(time.RFC3339)}
-		if err := optimistic.Annotate(ctx, p.kube, cluster, request); err != nil {
-			return reconcile.Result{}, fmt.Errorf("cannot request new credentials for TalosCluster %q: %w", cluster.GetName(), err)
+		if err := optimistic.Annotate(ctx, p.kube, p.cluster, request); err != nil {
+			return reconcile.Result{}, fmt.Errorf("cannot request new credentials for TalosCluster %q: %w", p.cluster.GetName(), err)
 		}
 		p.record.Asked = true
 		p.markRunning("Requested new credentials")

@@ -29,12 +29,13 @@ import (
 )
 
 // restore restores the cluster's etcd from a snapshot. No data is wiped until the snapshot is stored and verified.
-func (p *reconcileState) restore(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
-	r, machines, err := p.loadRestore(ctx, cluster, f)
+func (p *reconcileState) restore(ctx context.Context, f facts.Cluster) (reconcile.Result, error) {
+	r, err := p.loadRestore(ctx, f)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	keeper, storeErr := p.snapshots(ctx, cluster)
+	keeper, storeErr := p.snapshots(ctx, p.cluster)
+	p.keeper = keeper
 	var obstacle *guard.Refusal
 	switch {
 	case f.Gone, p.isEnding(), len(p.record.Turns) > 0 && r.Snapshot != "":
@@ -42,17 +43,17 @@ func (p *reconcileState) restore(ctx context.Context, cluster *v1alpha1.TalosClu
 		obstacle = restore.Unusable(storeErr)
 	default:
 		var s snapshotstore.Snapshot
-		s, r.Obstacle = p.findUsableSnapshot(ctx, cluster, keeper)
+		s, r.Obstacle = p.findUsableSnapshot(ctx)
 		r.Planned = s.Candidate()
 		obstacle = restore.CheckObstacle(f, r)
 	}
-	r.LocalVolumes = p.controlPlaneVolumes(ctx, cluster, f)
+	r.LocalVolumes = p.controlPlaneVolumes(ctx, f)
 	p.steps = restore.Steps(f, r)
 	switch {
 	case f.Gone, r.Stopped && !r.HasStarted(f):
 		return reconcile.Result{}, p.stop(ctx)
 	case !r.HasStarted(f):
-		if held, err := p.reportRestoreIfBlocked(ctx, cluster, r, cmp.Or(restore.Validate(f, r), obstacle)); err != nil {
+		if held, err := p.reportRestoreIfBlocked(ctx, r, cmp.Or(restore.Validate(f, r), obstacle)); err != nil {
 			return reconcile.Result{}, err
 		} else if held {
 			return reconcile.Result{RequeueAfter: p.wait}, p.releaseUnusedLocks(ctx)
@@ -61,43 +62,38 @@ func (p *reconcileState) restore(ctx context.Context, cluster *v1alpha1.TalosClu
 	if storeErr != nil {
 		return p.markStepFailed(storeErr), nil
 	}
-	return p.advanceRestore(ctx, cluster, f, keeper, r, machines)
+	return p.advanceRestore(ctx, f, r)
 }
 
 // advanceRestore selects the snapshot, or performs the next step once the snapshot is selected.
-func (p *reconcileState) advanceRestore(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper *snapshotstore.Repository, r restore.Restore,
-	machines map[facts.MachineID]*v1alpha1.TalosMachine,
-) (reconcile.Result, error) {
-	clients, err := p.open(ctx, cluster, false)
+func (p *reconcileState) advanceRestore(ctx context.Context, f facts.Cluster, r restore.Restore) (reconcile.Result, error) {
+	clients, err := p.open(ctx, p.cluster, false)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
-	if err := p.observeCopies(ctx, clients, f, keeper, &r); err != nil {
+	if err := p.observeCopies(ctx, clients, f, &r); err != nil {
 		return p.markStepFailed(err), nil
 	}
 	if r.Snapshot != "" {
-		return p.runRestore(ctx, cluster, clients, f, keeper, r, machines)
+		return p.runRestore(ctx, clients, f, r)
 	}
 	// The default snapshot depends on the copies. Copying changes no machine, so it does not need the lock.
 	if restore.CanSelect(f, r, p.copyRuns) {
-		return p.selectSnapshot(ctx, cluster, keeper)
+		return p.selectSnapshot(ctx)
 	}
 	if _, unsaved := restore.Unsaved(f, r); !unsaved { // A more recent survey has started another copy.
 		return reconcile.Result{RequeueAfter: p.wait}, nil
 	}
 	d, _ := restore.Next(f, r).(step.Wait)
 	if d.Reason == reasons.SavingEtcdData {
-		return p.saveNext(ctx, cluster, clients, f, keeper, r, d.Message)
+		return p.saveNext(ctx, clients, f, r, d.Message)
 	}
 	p.markRunning(d.Message)
 	return reconcile.Result{RequeueAfter: p.wait}, nil
 }
 
 // reportRestoreIfBlocked is the variant of reportIfBlocked for a restore that has not started.
-func (p *reconcileState) reportRestoreIfBlocked(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, r restore.Restore, refusal *guard.Refusal,
-) (bool, error) {
+func (p *reconcileState) reportRestoreIfBlocked(ctx context.Context, r restore.Restore, refusal *guard.Refusal) (bool, error) {
 	if refusal != nil && len(p.record.Turns) > 0 { // The recorded wipes never happened, so discard their records.
 		p.record.Turns = nil
 		if err := p.write(ctx, func() {}); err != nil {
@@ -107,7 +103,7 @@ func (p *reconcileState) reportRestoreIfBlocked(
 	switch {
 	case restore.IsObsolete(r, refusal):
 		return true, p.reject(ctx, refusal)
-	case refusal != nil && refusal.Reason == reasons.NotAcknowledged && meta.GetExternalName(cluster) == "":
+	case refusal != nil && refusal.Reason == reasons.NotAcknowledged && meta.GetExternalName(p.cluster) == "":
 		p.markBlocked(refusal) // The cluster has no ID yet, so a mismatch cannot be confirmed.
 		return true, nil
 	}
@@ -115,27 +111,25 @@ func (p *reconcileState) reportRestoreIfBlocked(
 }
 
 // loadRestore returns the progress of the restore and the TalosMachines of the cluster.
-func (p *reconcileState) loadRestore(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster,
-) (restore.Restore, map[facts.MachineID]*v1alpha1.TalosMachine, error) {
+func (p *reconcileState) loadRestore(ctx context.Context, f facts.Cluster) (restore.Restore, error) {
 	l := &v1alpha1.TalosMachineList{}
 	if err := p.kube.List(ctx, l, client.InNamespace(p.op.GetNamespace())); err != nil {
-		return restore.Restore{}, nil, fmt.Errorf("cannot list the TalosMachines of namespace %q: %w", p.op.GetNamespace(), err)
+		return restore.Restore{}, fmt.Errorf("cannot list the TalosMachines of namespace %q: %w", p.op.GetNamespace(), err)
 	}
 	params, done := p.op.Spec.Restore, p.record.Restore
 	r := restore.Restore{
-		Acknowledged: params.ClusterID == meta.GetExternalName(cluster), Snapshot: done.Snapshot, Named: params.Snapshot,
+		Acknowledged: params.ClusterID == meta.GetExternalName(p.cluster), Snapshot: done.Snapshot, Named: params.Snapshot,
 		Planned: restore.Candidate{WrittenAt: done.WrittenAt.Time, Revision: done.Revision},
 		Wiped:   map[facts.MachineID]string{}, RecoveryBootID: done.BootID, At: done.At.Time,
 	}
-	machines := map[facts.MachineID]*v1alpha1.TalosMachine{}
+	p.machines = map[facts.MachineID]*v1alpha1.TalosMachine{}
 	for i := range l.Items {
 		m := &l.Items[i]
 		id := facts.MachineID(m.GetUID())
 		if _, known := f.Machine(id); !known {
 			continue
 		}
-		machines[id] = m
+		p.machines[id] = m
 		if slices.Contains(params.Lost, m.GetName()) {
 			r.Lost = append(r.Lost, id)
 		}
@@ -149,34 +143,28 @@ func (p *reconcileState) loadRestore(
 		}
 	}
 	r.Stopped = p.isCanceled() || (!r.HasStarted(f) && p.isEnding()) // A deadline never interrupts a restore that has started.
-	return r, machines, nil
+	return r, nil
 }
 
 // runRestore advances the restore by one step through the runner.
 func (p *reconcileState) runRestore(
-	ctx context.Context,
-	cluster *v1alpha1.TalosCluster,
-	clients wiring.Clients,
-	f facts.Cluster,
-	keeper *snapshotstore.Repository,
-	r restore.Restore,
-	machines map[facts.MachineID]*v1alpha1.TalosMachine,
+	ctx context.Context, clients wiring.Clients, f facts.Cluster, r restore.Restore,
 ) (reconcile.Result, error) {
 	if r.RecoveryMachine != "" {
-		p.observeRestored(ctx, cluster, clients, &r)
+		p.observeRestored(ctx, clients, &r)
 	}
 	id := restore.NextMachine(f, r)
-	if machines[id] == nil {
+	if p.machines[id] == nil {
 		return p.markStepFailed(errors.New("no control plane is available to restore etcd on")), nil
 	}
-	snapshot := p.snapshotToSend(keeper, r.Snapshot, meta.GetExternalName(cluster))
+	snapshot := p.snapshotToSend(r.Snapshot)
 	w := disruption.Work{
 		Cluster: clusterOf(p.op), By: p.holder(string(p.op.Spec.Kind)),
-		Inputs: act.Inputs{Object: machines[id], Clients: clients, Snapshot: snapshot},
+		Inputs: act.Inputs{Object: p.machines[id], Clients: clients, Snapshot: snapshot},
 	}
-	o, err := p.runner.Run(ctx, w, restoreWorkflow{p, cluster, keeper, r, id, restore.QuorumLost(f)})
+	o, err := p.runner.Run(ctx, w, restoreWorkflow{p, r, id, restore.QuorumLost(f)})
 	if o.Reason == reasons.SavingEtcdData && err == nil {
-		return p.saveNext(ctx, cluster, clients, o.Observed, keeper, r, o.Message)
+		return p.saveNext(ctx, clients, o.Observed, r, o.Message)
 	}
 	if o.Result == step.Finished && err == nil {
 		if r.Stopped {
@@ -187,17 +175,18 @@ func (p *reconcileState) runRestore(
 		}
 		return reconcile.Result{}, p.end(ctx, v1alpha1.OperationSucceeded)
 	}
-	return p.applyOutcome(machines[id].GetName(), o, err)
+	return p.applyOutcome(p.machines[id].GetName(), o, err)
 }
 
 // snapshotToSend returns the upload of a snapshot with a raised revision. The store receives the same data before etcd starts from it.
-func (r *reconciler) snapshotToSend(keeper *snapshotstore.Repository, name, clusterID string) act.Snapshot {
+func (p *reconcileState) snapshotToSend(name string) act.Snapshot {
+	keeper, clock, clusterID := p.keeper, p.clock, meta.GetExternalName(p.cluster)
 	return act.Snapshot{Name: name, Send: func(ctx context.Context, upload func(func(io.Writer) error) error) error {
 		s, err := keeper.Get(ctx, name)
 		if err != nil {
 			return err
 		}
-		db, err := keeper.Prepare(ctx, s, r.clock.Now())
+		db, err := keeper.Prepare(ctx, s, clock.Now())
 		if err != nil {
 			return err
 		}
@@ -205,12 +194,12 @@ func (r *reconciler) snapshotToSend(keeper *snapshotstore.Repository, name, clus
 		if err := upload(func(to io.Writer) error { return db.WriteSnapshot(ctx, to) }); err != nil {
 			return err
 		}
-		return keeper.StartHistory(ctx, s, db, clusterID, r.clock.Now())
+		return keeper.StartHistory(ctx, s, db, clusterID, clock.Now())
 	}}
 }
 
 // observeRestored adds the state of the Kubernetes API: whether it serves the restored revision, and the Nodes of removed machines.
-func (p *reconcileState) observeRestored(ctx context.Context, cluster *v1alpha1.TalosCluster, c wiring.Clients, r *restore.Restore) {
+func (p *reconcileState) observeRestored(ctx context.Context, c wiring.Clients, r *restore.Restore) {
 	r.Behind = restore.Lag(-1, 0)
 	kube, err := c.Kubernetes()
 	if err != nil {
@@ -221,13 +210,13 @@ func (p *reconcileState) observeRestored(ctx context.Context, cluster *v1alpha1.
 		return
 	}
 	revision, _ := strconv.ParseInt(l.ResourceVersion, 10, 64) // Zero means unknown.
-	if cluster.GetAnnotations()[v1alpha1.AnnotationRemovedNodes] != "" {
+	if p.cluster.GetAnnotations()[v1alpha1.AnnotationRemovedNodes] != "" {
 		nodes, err := kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 		if err != nil {
 			return
 		}
 		for i := range nodes.Items {
-			if n := &nodes.Items[i]; cluster.HasRemovedNode(n) && !meta.WasDeleted(n) {
+			if n := &nodes.Items[i]; p.cluster.HasRemovedNode(n) && !meta.WasDeleted(n) {
 				r.RemovedNodes = append(r.RemovedNodes, n.GetName())
 			}
 		}
@@ -242,9 +231,7 @@ func (p *reconcileState) recordMachineRestart(ctx context.Context, m facts.Machi
 }
 
 // recordRecoveryMachine records the machine on which etcd is about to start from the snapshot.
-func (p *reconcileState) recordRecoveryMachine(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, m facts.Machine, lost []facts.MemberID,
-) error {
+func (p *reconcileState) recordRecoveryMachine(ctx context.Context, m facts.Machine, lost []facts.MemberID) error {
 	live, _ := m.Live.Get()
 	boot, _ := live.BootID.Get()
 	last := v1alpha1.LastRestore{At: metav1.NewTime(p.clock.Now()), WipeOnReturn: len(lost) > 0}
@@ -255,7 +242,7 @@ func (p *reconcileState) recordRecoveryMachine(
 	if err != nil {
 		return fmt.Errorf("cannot encode the record of the restore: %w", err)
 	}
-	err = optimistic.Annotate(ctx, p.kube, cluster, map[string]string{
+	err = optimistic.Annotate(ctx, p.kube, p.cluster, map[string]string{
 		v1alpha1.AnnotationBootstrapped: m.UUID, v1alpha1.AnnotationBootstrapBoot: boot, v1alpha1.AnnotationRestored: p.record.Restore.Snapshot,
 		v1alpha1.AnnotationLastRestore: string(text),
 	})
@@ -269,10 +256,8 @@ func (p *reconcileState) recordRecoveryMachine(
 // restoreWorkflow is the workflow of a restore for the current machine.
 type restoreWorkflow struct {
 	*reconcileState
-	cluster *v1alpha1.TalosCluster
-	keeper  *snapshotstore.Repository
-	r       restore.Restore
-	id      facts.MachineID
+	r  restore.Restore
+	id facts.MachineID
 	// lost is true if the cluster has no quorum.
 	lost bool
 }
@@ -309,5 +294,5 @@ func (v restoreWorkflow) Record(ctx context.Context, d step.Act, f facts.Cluster
 		return errors.New("the snapshot store does not list the restored data")
 	}
 	v.record.Restore.FirstRevision = stored.Snapshots[i].Revision
-	return v.recordRecoveryMachine(ctx, v.cluster, m, v.r.LostMembers(f))
+	return v.recordRecoveryMachine(ctx, m, v.r.LostMembers(f))
 }

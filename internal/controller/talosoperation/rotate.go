@@ -30,23 +30,23 @@ import (
 )
 
 // rotate advances a CA rotation to its next phase once every machine has applied the current phase.
-func (p *reconcileState) rotate(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
+func (p *reconcileState) rotate(ctx context.Context, f facts.Cluster) (reconcile.Result, error) {
 	soon := reconcile.Result{RequeueAfter: min(requeue.Soon, p.wait)}
 	started := p.record.Replaces != ""
 	if f.Gone || (p.isEnding() && !started) {
 		return reconcile.Result{}, p.stop(ctx)
 	}
-	clients, err := p.open(ctx, cluster, false)
+	clients, err := p.open(ctx, p.cluster, false)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
 	if clients.Bundle() == nil {
 		return p.markStepFailed(errors.New("the provider does not have the PKI of the cluster")), nil
 	}
-	if recorded, err := p.recordPhase(ctx, cluster, clients.Bundle().Rotation()); err != nil || !recorded {
+	if recorded, err := p.recordPhase(ctx, clients.Bundle().Rotation()); err != nil || !recorded {
 		return soon, err
 	}
-	r := p.observeRotation(ctx, cluster, f, clients)
+	r := p.observeRotation(ctx, f, clients)
 	p.steps = r.Steps()
 	if !started {
 		others, err := survey.Operations(ctx, p.reader, clusterOf(p.op), p.op)
@@ -63,16 +63,11 @@ func (p *reconcileState) rotate(ctx context.Context, cluster *v1alpha1.TalosClus
 		p.markPaused(nil)
 		return reconcile.Result{RequeueAfter: p.wait}, nil
 	}
-	return p.runRotation(ctx, cluster, f, clients, r)
+	return p.runRotation(ctx, f, clients, r)
 }
 
 // observeRotation returns the progress of the rotation.
-func (p *reconcileState) observeRotation(
-	ctx context.Context,
-	cluster *v1alpha1.TalosCluster,
-	f facts.Cluster,
-	c wiring.Clients,
-) rotation.Rotation {
+func (p *reconcileState) observeRotation(ctx context.Context, f facts.Cluster, c wiring.Clients) rotation.Rotation {
 	r := rotation.Rotation{Of: string(p.op.Spec.Authority), Stopped: p.isEnding(), UserCredentials: c.GivenCredentials()}
 	r.Missing, r.Progress = survey.ProbeRotation(ctx, f, c, func(address string) survey.RotationMachine { return c.Machine(address) })
 	switch is := c.Bundle().Rotation(); {
@@ -81,7 +76,7 @@ func (p *reconcileState) observeRotation(
 	case string(is.Of) != r.Of:
 		r.Other = string(is.Of)
 	default:
-		r.Phase, r.Unpublished = string(is.Phase), p.checkConnectionSecret(ctx, cluster, c.Bundle())
+		r.Phase, r.Unpublished = string(is.Phase), p.checkConnectionSecret(ctx, c.Bundle())
 		r.Unverified = is.IsUnverified()
 	}
 	return r
@@ -99,27 +94,27 @@ func fingerprint(b *pki.Bundle, of v1alpha1.Authority) string {
 
 // checkConnectionSecret returns why the connection Secret, or a Secret with limited credentials, lacks the credentials of the current
 // phase. It is empty if all have them.
-func (p *reconcileState) checkConnectionSecret(ctx context.Context, cluster *v1alpha1.TalosCluster, b *pki.Bundle) string {
+func (p *reconcileState) checkConnectionSecret(ctx context.Context, b *pki.Bundle) string {
 	key := xpv2.CredentialsSecretCAKey
 	if b.Rotation().Of == pki.TalosCA {
 		key = "talosconfig"
 	}
-	for _, name := range cluster.Status.AtProvider.CredentialSecrets {
+	for _, name := range p.cluster.Status.AtProvider.CredentialSecrets {
 		s := &corev1.Secret{}
-		err := p.reader.Get(ctx, types.NamespacedName{Namespace: cluster.GetNamespace(), Name: name}, s)
-		if err == nil && metav1.IsControlledBy(s, cluster) && len(s.Data[key]) > 0 {
+		err := p.reader.Get(ctx, types.NamespacedName{Namespace: p.cluster.GetNamespace(), Name: name}, s)
+		if err == nil && metav1.IsControlledBy(s, p.cluster) && len(s.Data[key]) > 0 {
 			err = connect.CheckPublished(s.Data, b)
 		}
 		if client.IgnoreNotFound(err) != nil {
 			return fmt.Sprintf("Secret %s: %s", name, err)
 		}
 	}
-	ref := cluster.GetWriteConnectionSecretToReference()
+	ref := p.cluster.GetWriteConnectionSecretToReference()
 	if ref == nil {
 		return ""
 	}
 	s := &corev1.Secret{}
-	err := p.reader.Get(ctx, types.NamespacedName{Namespace: cluster.GetNamespace(), Name: ref.Name}, s)
+	err := p.reader.Get(ctx, types.NamespacedName{Namespace: p.cluster.GetNamespace(), Name: ref.Name}, s)
 	if err == nil {
 		err = connect.CheckPublished(s.Data, b)
 	}
@@ -131,45 +126,40 @@ func (p *reconcileState) checkConnectionSecret(ctx context.Context, cluster *v1a
 
 // recordPhase annotates the TalosCluster with the current phase, which makes its machines compare their configurations again. It reports
 // whether the annotation was already up to date.
-func (p *reconcileState) recordPhase(ctx context.Context, cluster *v1alpha1.TalosCluster, r *pki.Rotation) (bool, error) {
+func (p *reconcileState) recordPhase(ctx context.Context, r *pki.Rotation) (bool, error) {
 	phase := r.Label()
-	if cluster.GetAnnotations()[v1alpha1.AnnotationRotation] == phase {
+	if p.cluster.GetAnnotations()[v1alpha1.AnnotationRotation] == phase {
 		return true, nil
 	}
-	if err := optimistic.Annotate(ctx, p.kube, cluster, map[string]string{v1alpha1.AnnotationRotation: phase}); err != nil {
-		return false, fmt.Errorf("cannot record the rotation phase on TalosCluster %q: %w", cluster.GetName(), err)
+	if err := optimistic.Annotate(ctx, p.kube, p.cluster, map[string]string{v1alpha1.AnnotationRotation: phase}); err != nil {
+		return false, fmt.Errorf("cannot record the rotation phase on TalosCluster %q: %w", p.cluster.GetName(), err)
 	}
 	return false, nil
 }
 
 // runRotation records the next phase under the lock, if the current phase is complete.
 func (p *reconcileState) runRotation(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, clients wiring.Clients, r rotation.Rotation,
+	ctx context.Context, f facts.Cluster, clients wiring.Clients, r rotation.Rotation,
 ) (reconcile.Result, error) {
 	if len(rotation.Targets(f)) == 0 {
 		return p.markStepFailed(errors.New("the cluster has no machines")), nil
 	}
 	w := disruption.Work{Cluster: clusterOf(p.op), By: p.holder(string(p.op.Spec.Kind)), Inputs: act.Inputs{Clients: clients}}
-	o, err := p.runner.Run(ctx, w, rotationWorkflow{p, cluster, clients.Bundle(), r})
+	o, err := p.runner.Run(ctx, w, rotationWorkflow{p, clients.Bundle(), r})
 	if o.Result == step.Finished && err == nil {
 		if !r.Ended {
 			return reconcile.Result{}, p.stop(ctx)
 		}
 		return reconcile.Result{}, p.end(ctx, v1alpha1.OperationSucceeded)
 	}
-	return p.applyOutcome(cluster.GetName(), o, err)
+	return p.applyOutcome(p.cluster.GetName(), o, err)
 }
 
 // nextPhase writes the next phase to the PKI Secret, from which all configurations are rendered. The new CA is therefore stored before
 // any machine receives it. checked is the PKI that the machines were checked against; another process may have advanced the phase since.
-func (p *reconcileState) nextPhase(
-	ctx context.Context,
-	cluster *v1alpha1.TalosCluster,
-	checked *pki.Bundle,
-	repeatAccept bool,
-) error {
+func (p *reconcileState) nextPhase(ctx context.Context, checked *pki.Bundle, repeatAccept bool) error {
 	s := &corev1.Secret{}
-	nn := types.NamespacedName{Namespace: cluster.GetNamespace(), Name: connect.PKISecretName(cluster.GetName())}
+	nn := types.NamespacedName{Namespace: p.cluster.GetNamespace(), Name: connect.PKISecretName(p.cluster.GetName())}
 	if err := p.reader.Get(ctx, nn, s); err != nil {
 		return fmt.Errorf("cannot read the PKI Secret %q: %w", nn.Name, err)
 	}
@@ -192,7 +182,6 @@ func (p *reconcileState) nextPhase(
 // rotationWorkflow is the workflow of a CA rotation.
 type rotationWorkflow struct {
 	*reconcileState
-	cluster *v1alpha1.TalosCluster
 	// bundle is the PKI that the machines were checked against.
 	bundle *pki.Bundle
 	r      rotation.Rotation
@@ -212,5 +201,5 @@ func (v rotationWorkflow) Next(f facts.Cluster) step.Decision { return rotation.
 // Record implements act.Recorder for the step Rotate.
 func (v rotationWorkflow) Record(ctx context.Context, _ step.Act, f facts.Cluster) error {
 	_, repeatAccept := rotation.NeedsAcceptAgain(f, v.r)
-	return v.nextPhase(ctx, v.cluster, v.bundle, repeatAccept)
+	return v.nextPhase(ctx, v.bundle, repeatAccept)
 }

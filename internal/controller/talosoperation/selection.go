@@ -28,15 +28,13 @@ import (
 const purposeVerify = "verification"
 
 // selectSnapshot selects the snapshot, verifies its content and records it.
-func (p *reconcileState) selectSnapshot(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, keeper *snapshotstore.Repository,
-) (reconcile.Result, error) {
-	s, refusal := p.findUsableSnapshot(ctx, cluster, keeper)
+func (p *reconcileState) selectSnapshot(ctx context.Context) (reconcile.Result, error) {
+	s, refusal := p.findUsableSnapshot(ctx)
 	if refusal != nil {
 		p.markBlocked(refusal)
 		return reconcile.Result{RequeueAfter: p.wait}, nil
 	}
-	switch verified, err := p.verifySnapshot(keeper, s); {
+	switch verified, err := p.verifySnapshot(s); {
 	case err != nil:
 		p.markBlocked(restore.Unusable(err))
 		return reconcile.Result{RequeueAfter: p.wait}, nil
@@ -52,11 +50,11 @@ func (p *reconcileState) selectSnapshot(
 
 // verifySnapshot prepares a snapshot for its upload in the background, which can take minutes, and discards the result. It reports whether
 // this process has verified the snapshot.
-func (p *reconcileState) verifySnapshot(keeper *snapshotstore.Repository, s snapshotstore.Snapshot) (bool, error) {
+func (p *reconcileState) verifySnapshot(s snapshotstore.Snapshot) (bool, error) {
 	by := facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(p.op.GetUID()), Purpose: purposeVerify}.String()
 	call, now := act.Call{Step: step.Snapshot, With: s.Name}, p.clock.Now()
 	verify := func(ctx context.Context) error {
-		db, err := keeper.Prepare(ctx, s, now)
+		db, err := p.keeper.Prepare(ctx, s, now)
 		if err == nil {
 			db.Close()
 		}
@@ -80,18 +78,16 @@ func (p *reconcileState) verifySnapshot(keeper *snapshotstore.Repository, s snap
 }
 
 // findUsableSnapshot returns the snapshot to restore, and a refusal if its description or its key rules it out.
-func (p *reconcileState) findUsableSnapshot(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, keeper *snapshotstore.Repository,
-) (snapshotstore.Snapshot, *guard.Refusal) {
-	s, err := p.findSnapshot(ctx, cluster, keeper)
+func (p *reconcileState) findUsableSnapshot(ctx context.Context) (snapshotstore.Snapshot, *guard.Refusal) {
+	s, err := p.findSnapshot(ctx)
 	if refusal, ok := errors.AsType[*guard.Refusal](err); ok {
 		return s, refusal
 	}
 	if err == nil {
-		err = restore.CheckSnapshot(s.Candidate(), meta.GetExternalName(cluster))
+		err = restore.CheckSnapshot(s.Candidate(), meta.GetExternalName(p.cluster))
 	}
 	if err == nil {
-		err = keeper.CheckKey(ctx, s)
+		err = p.keeper.CheckKey(ctx, s)
 	}
 	if errors.Is(err, snapshotstore.ErrNoKey) {
 		err = fmt.Errorf("%w. Set spec.snapshots.encryption.identitySecretRef of the provider config to the matching age identity", err)
@@ -103,25 +99,23 @@ func (p *reconcileState) findUsableSnapshot(
 }
 
 // findSnapshot returns the snapshot that the operation has selected or names, or else the snapshot with the newest data.
-func (p *reconcileState) findSnapshot(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, keeper *snapshotstore.Repository,
-) (snapshotstore.Snapshot, error) {
+func (p *reconcileState) findSnapshot(ctx context.Context) (snapshotstore.Snapshot, error) {
 	if name := cmp.Or(p.record.Restore.Snapshot, p.op.Spec.Restore.Snapshot); name != "" {
-		return keeper.Get(ctx, name)
+		return p.keeper.Get(ctx, name)
 	}
-	stored, err := keeper.List(ctx)
+	stored, err := p.keeper.List(ctx)
 	if err != nil {
 		return snapshotstore.Snapshot{}, err
 	}
 	if warning := stored.Warning(); warning != nil {
 		p.events.Event(p.op, event.Warning(eventStep, warning))
 	}
-	all := stored.Of(meta.GetExternalName(cluster))
+	all := stored.Of(meta.GetExternalName(p.cluster))
 	switch newest, refusal := restore.Select(p.clock.Now(), snapshotstore.Candidates(all)); {
 	case refusal != nil:
 		return snapshotstore.Snapshot{}, refusal
 	case newest.Name != "":
-		return keeper.Get(ctx, newest.Name)
+		return p.keeper.Get(ctx, newest.Name)
 	}
 	return snapshotstore.Snapshot{}, guard.Refuse(reasons.SnapshotUnusable,
 		"Set spec.snapshots of the ProviderConfig to a store that has a snapshot of this cluster",

@@ -30,26 +30,24 @@ func snapshotName(op *v1alpha1.TalosOperation) string {
 }
 
 // snapshot takes an etcd snapshot. This is not disruptive, so it requires neither the lock nor an odd number of control planes.
-func (p *reconcileState) snapshot(ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster) (reconcile.Result, error) {
+func (p *reconcileState) snapshot(ctx context.Context, f facts.Cluster) (reconcile.Result, error) {
 	if f.Gone || p.isEnding() {
 		return reconcile.Result{}, p.stop(ctx)
 	}
-	keeper, err := p.snapshots(ctx, cluster)
-	if err != nil {
+	var err error
+	if p.keeper, err = p.snapshots(ctx, p.cluster); err != nil {
 		return p.markStepFailed(err), nil
 	}
-	s, result, err := p.ensureSnapshot(ctx, cluster, f, keeper)
+	s, result, err := p.ensureSnapshot(ctx, f)
 	if s == nil {
 		return result, err
 	}
-	return reconcile.Result{}, p.finishSnapshot(ctx, cluster, f, keeper, *s)
+	return reconcile.Result{}, p.finishSnapshot(ctx, f, *s)
 }
 
 // ensureSnapshot returns the snapshot of this operation once it is stored. Until then it starts or monitors the transfer and returns nil.
-func (p *reconcileState) ensureSnapshot(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper *snapshotstore.Repository,
-) (*snapshotstore.Snapshot, reconcile.Result, error) {
-	s, err := keeper.Get(ctx, snapshotName(p.op))
+func (p *reconcileState) ensureSnapshot(ctx context.Context, f facts.Cluster) (*snapshotstore.Snapshot, reconcile.Result, error) {
+	s, err := p.keeper.Get(ctx, snapshotName(p.op))
 	by := facts.Disruption{Kind: v1alpha1.TalosOperationKind, UID: string(p.op.GetUID()), Purpose: string(step.Snapshot)}.String()
 	call, failure := p.background.Last(by)
 	switch {
@@ -67,7 +65,7 @@ func (p *reconcileState) ensureSnapshot(
 		p.background.Forget(by) // The next reconcile retries.
 		return nil, p.markStepFailed(fmt.Errorf("the snapshot from %s failed: %w", call.With, failure)), p.recordFailedSource(ctx, call.With)
 	default:
-		result, err := p.startSnapshot(ctx, cluster, f, keeper, by)
+		result, err := p.startSnapshot(ctx, f, by)
 		return nil, result, err
 	}
 	return nil, reconcile.Result{RequeueAfter: p.wait}, nil
@@ -85,28 +83,26 @@ func (p *reconcileState) recordFailedSource(ctx context.Context, machine string)
 }
 
 // startSnapshot starts the snapshot in the background, because it can take minutes.
-func (p *reconcileState) startSnapshot(
-	ctx context.Context, cluster *v1alpha1.TalosCluster, f facts.Cluster, keeper *snapshotstore.Repository, by string,
-) (reconcile.Result, error) {
+func (p *reconcileState) startSnapshot(ctx context.Context, f facts.Cluster, by string) (reconcile.Result, error) {
 	m, refusal := operation.SnapshotSource(f, p.record.FailedSources...)
 	if refusal != nil {
 		p.markBlocked(refusal)
 		return reconcile.Result{RequeueAfter: p.wait}, nil
 	}
-	clients, err := p.open(ctx, cluster, false)
+	clients, err := p.open(ctx, p.cluster, false)
 	if err != nil {
 		return reconcile.Result{}, err
 	}
 	live, _ := m.Live.Get()
 	version, _ := live.TalosVersion.Get()
 	s := snapshotstore.Snapshot{
-		Name: snapshotName(p.op), ClusterID: meta.GetExternalName(cluster), TakenAt: p.clock.Now().UTC(), Machine: m.Name,
+		Name: snapshotName(p.op), ClusterID: meta.GetExternalName(p.cluster), TakenAt: p.clock.Now().UTC(), Machine: m.Name,
 		TalosVersion: version, Serving: operation.HasOneServingCluster(f) && restore.SourceOf(f, m).Serves,
 	}
-	s.Series, _ = p.retention(cluster)
+	s.Series, _ = p.retention()
 	s.Rotates = s.Series != ""
 	p.markPlanned(nil)
-	store := func(ctx context.Context) error { return storeSnapshot(ctx, keeper, clients.Machine(m.Address), s) }
+	store := func(ctx context.Context) error { return storeSnapshot(ctx, p.keeper, clients.Machine(m.Address), s) }
 	if p.startTransfer(act.Snapshots, by, act.Call{Step: step.Snapshot, With: m.Name}, store) {
 		p.markRunning("Taking an etcd snapshot from " + m.Name)
 	}
@@ -129,25 +125,19 @@ func storeSnapshot(ctx context.Context, keeper *snapshotstore.Repository, m act.
 
 // finishSnapshot records the stored snapshot, prunes older ones and ends the operation. A pruning failure is only a warning, so that it
 // cannot block the next snapshot.
-func (p *reconcileState) finishSnapshot(
-	ctx context.Context,
-	cluster *v1alpha1.TalosCluster,
-	f facts.Cluster,
-	keeper *snapshotstore.Repository,
-	s snapshotstore.Snapshot,
-) error {
+func (p *reconcileState) finishSnapshot(ctx context.Context, f facts.Cluster, s snapshotstore.Snapshot) error {
 	o := v1alpha1.SnapshotObservation{
 		Name: s.Name, TakenAt: metav1.NewTime(s.TakenAt), Machine: s.Machine, Revision: s.Revision, Size: s.Size, SHA256: s.SHA256,
-		LocalVolumes: p.controlPlaneVolumes(ctx, cluster, f),
+		LocalVolumes: p.controlPlaneVolumes(ctx, f),
 	}
-	last, err := cluster.LastSnapshot()
+	last, err := p.cluster.LastSnapshot()
 	if err != nil || last == nil || last.TakenAt.Before(&o.TakenAt) {
-		if err := optimistic.Set(ctx, p.kube, cluster, (*v1alpha1.TalosCluster).SetLastSnapshot, o); err != nil {
-			return fmt.Errorf("cannot record the latest snapshot on TalosCluster %q: %w", cluster.GetName(), err)
+		if err := optimistic.Set(ctx, p.kube, p.cluster, (*v1alpha1.TalosCluster).SetLastSnapshot, o); err != nil {
+			return fmt.Errorf("cannot record the latest snapshot on TalosCluster %q: %w", p.cluster.GetName(), err)
 		}
 	}
-	if _, keep := p.retention(cluster); keep > 0 && operation.HasOneServingCluster(f) {
-		if err := p.prune(ctx, keeper, s, keep); err != nil {
+	if _, keep := p.retention(); keep > 0 && operation.HasOneServingCluster(f) {
+		if err := p.prune(ctx, s, keep); err != nil {
 			p.events.Event(p.op, event.Warning(eventStep, err))
 		}
 	}
@@ -156,10 +146,10 @@ func (p *reconcileState) finishSnapshot(
 }
 
 // retention returns the series of the snapshot and its retention count. Both are zero if the snapshot is never pruned.
-func (p *reconcileState) retention(cluster *v1alpha1.TalosCluster) (snapshotstore.Series, int) {
+func (p *reconcileState) retention() (snapshotstore.Series, int) {
 	switch own := p.op.Spec.Snapshot; {
 	case p.op.GetLabels()[v1alpha1.LabelAutomatic] == "true":
-		return snapshotstore.Automatic, cluster.SnapshotSchedule().Keep
+		return snapshotstore.Automatic, p.cluster.SnapshotSchedule().Keep
 	case own != nil && own.Keep > 0:
 		return snapshotstore.Requested, own.Keep
 	}
@@ -167,8 +157,8 @@ func (p *reconcileState) retention(cluster *v1alpha1.TalosCluster) (snapshotstor
 }
 
 // prune deletes the snapshots that exceed the retention count, except those that an unfinished restore needs.
-func (p *reconcileState) prune(ctx context.Context, keeper *snapshotstore.Repository, s snapshotstore.Snapshot, keep int) error {
-	stored, err := keeper.List(ctx)
+func (p *reconcileState) prune(ctx context.Context, s snapshotstore.Snapshot, keep int) error {
+	stored, err := p.keeper.List(ctx)
 	if err != nil {
 		return err
 	}
@@ -183,7 +173,7 @@ func (p *reconcileState) prune(ctx context.Context, keeper *snapshotstore.Reposi
 			needed = append(needed, o.Spec.Restore.Snapshot, record.Restore.Snapshot)
 		}
 	}
-	return errors.Join(keeper.Prune(ctx, stored, s, keep, needed...), stored.Warning())
+	return errors.Join(p.keeper.Prune(ctx, stored, s, keep, needed...), stored.Warning())
 }
 
 // markStepFailed reports the error of a step in the status, and returns a result that retries the step.

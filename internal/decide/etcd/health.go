@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -133,11 +134,7 @@ func JoinBlockers(f facts.Cluster, m facts.Machine) []string {
 
 // MemberOf returns the state of the member that a machine reports as its own. It returns false if no voter lists that member.
 func (h Health) MemberOf(m facts.Machine) (Condition, bool) {
-	i := slices.IndexFunc(h.Members, func(c Condition) bool { return c.ID == Running(m) })
-	if i < 0 {
-		return Condition{}, false
-	}
-	return h.Members[i], true
+	return facts.Find(h.Members, func(c Condition) bool { return c.ID == Running(m) })
 }
 
 func conditionOf(f facts.Cluster, e facts.Member) Condition {
@@ -198,10 +195,5 @@ func mergeMembers(views []facts.View) []facts.Member {
 			}
 		}
 	}
-	all := make([]facts.Member, 0, len(byID))
-	for _, e := range byID {
-		all = append(all, e)
-	}
-	slices.SortFunc(all, func(a, b facts.Member) int { return cmp.Compare(a.ID, b.ID) })
-	return all
+	return slices.SortedFunc(maps.Values(byID), func(a, b facts.Member) int { return cmp.Compare(a.ID, b.ID) })
 }

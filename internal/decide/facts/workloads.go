@@ -84,10 +84,5 @@ func (m Machine) WorkingParts() Names {
 
 // UnrecoveredDaemonSet returns the first DaemonSet that was ready before, and that has no ready pod on the Node now.
 func (n Node) UnrecoveredDaemonSet(before Names) (DaemonSet, bool) {
-	for _, d := range n.DaemonSets {
-		if d.Problem != "" && before.Has(d.Name) {
-			return d, true
-		}
-	}
-	return DaemonSet{}, false
+	return Find(n.DaemonSets, func(d DaemonSet) bool { return d.Problem != "" && before.Has(d.Name) })
 }

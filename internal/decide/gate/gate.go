@@ -72,16 +72,16 @@ var gates = []gate{
 		message: "%[2]s is paused, so no new disruption starts. Remove its crossplane.io/paused annotation",
 	},
 	{
-		stops:   ChangeInService,
-		reason:  reasons.OutsideWindow,
-		cause:   func(p state) string { return p.WindowClosed },
+		stops:  ChangeInService,
+		reason: reasons.OutsideWindow,
+		cause:  func(p state) string { return p.WindowClosed },
 		message: "Changes start only within spec.forProvider.rollout.windows of TalosCluster %[1]s. %[2]s. " +
 			"Resumes automatically when a window opens",
 	},
 	{
-		stops:   ChangeInService,
-		reason:  reasons.CheckUnmet,
-		cause:   func(p state) string { return p.UnmetCheck },
+		stops:  ChangeInService,
+		reason: reasons.CheckUnmet,
+		cause:  func(p state) string { return p.UnmetCheck },
 		message: "Changes start only when spec.forProvider.rollout.checks of TalosCluster %[1]s pass: %[2]s. " +
 			"Resumes automatically when the checks pass",
 	},

@@ -68,12 +68,7 @@ func WithoutSuccessor(f facts.Cluster, t facts.MachineID) facts.Cluster {
 	if !isReplaced || (!m.Disposable && !IsUnwipedAccepted(m)) {
 		return f
 	}
-	f.Machines = slices.Clone(f.Machines)
-	for i := range f.Machines {
-		if f.Machines[i].ID == t {
-			f.Machines[i].Live = facts.Unknown[facts.Live]("a different machine has its address")
-		}
-	}
+	f = f.WithMachine(t, func(m *facts.Machine) { m.Live = facts.Unknown[facts.Live]("a different machine has its address") })
 	f.Etcd.Views = slices.DeleteFunc(slices.Clone(f.Etcd.Views), func(v facts.View) bool { return v.Machine == t })
 	return f
 }

@@ -90,10 +90,7 @@ type resolver struct {
 
 // definition returns the entry that creates a link.
 func (r resolver) definition(name string) (facts.LinkSpec, bool) {
-	if i := slices.IndexFunc(r.Links, func(l facts.LinkSpec) bool { return l.Name == name && l.IsCreated }); i >= 0 {
-		return r.Links[i], true
-	}
-	return facts.LinkSpec{}, false
+	return facts.Find(r.Links, func(l facts.LinkSpec) bool { return l.Name == name && l.IsCreated })
 }
 
 // missing returns the absent links that keep a link from working. One member is enough for a bond or a bridge. The function adds each

@@ -2,7 +2,6 @@ package operation
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -228,12 +227,11 @@ func (h machineRun) defragment() step.Decision {
 	if h.o.Stopped || h.Machine.Role == facts.Worker {
 		return nil
 	}
-	i := slices.IndexFunc(h.Cluster.Etcd.Views, func(v facts.View) bool { return v.Machine == h.Machine.ID })
-	if i < 0 {
+	v, ok := h.Cluster.Etcd.ViewOf(h.Machine.ID)
+	if !ok {
 		return h.Wait(reboot.WaitingForMachine, "The etcd member on %s does not report its database usage. Waiting until it does. If "+
 			"this persists, check its etcd service", h.Machine.Name)
 	}
-	v := h.Cluster.Etcd.Views[i]
 	if v.Unused <= v.Size/10 {
 		return nil
 	}

@@ -311,12 +311,8 @@ func (r removal) leaveEtcd() step.Decision {
 
 // ownMember returns the member that the machine runs, and whether it is a healthy voter. Only a healthy voter can remove itself.
 func (r removal) ownMember() (facts.MemberID, bool) {
-	for _, v := range r.Cluster.Etcd.Views {
-		if v.Machine == r.Machine.ID {
-			return v.Self, !v.Learner && r.Reachable && facts.Is(v.Healthy, true)
-		}
-	}
-	return 0, false
+	v, _ := r.Cluster.Etcd.ViewOf(r.Machine.ID)
+	return v.Self, !v.Learner && r.Reachable && facts.Is(v.Healthy, true)
 }
 
 // finish returns the remaining steps for a machine that has no etcd member, or whose member is no longer relevant.

@@ -44,19 +44,11 @@ type Source struct {
 	Serves bool
 }
 
-func viewOf(f facts.Cluster, m facts.Machine) (facts.View, bool) {
-	i := slices.IndexFunc(f.Etcd.Views, func(v facts.View) bool { return v.Machine == m.ID })
-	if i < 0 {
-		return facts.View{}, false
-	}
-	return f.Etcd.Views[i], true
-}
-
 // SourceOf returns the current position of a machine and the way to copy its data.
 func SourceOf(f facts.Cluster, m facts.Machine) Source {
 	live, _ := m.Live.Get()
 	boot, _ := live.BootID.Get()
-	v, responds := viewOf(f, m)
+	v, responds := f.Etcd.ViewOf(m.ID)
 	return Source{
 		Machine: m, Position: Position{BootID: boot, Responds: responds, Index: v.Index},
 		Snapshots: responds && !v.Learner, Serves: responds && !v.Learner && v.Leader != 0,
@@ -115,7 +107,7 @@ func (r Restore) isSaved(f facts.Cluster, m facts.Machine) bool {
 
 // isCovered reports whether the machine belongs to a serving etcd cluster that was copied recently.
 func (r Restore) isCovered(f facts.Cluster, m facts.Machine) bool {
-	v, _ := viewOf(f, m)
+	v, _ := f.Etcd.ViewOf(m.ID)
 	covering := slices.DeleteFunc(slices.Clone(r.Copies), func(c Copy) bool { return !slices.Contains(c.Covers, v.Self) })
 	return v.Leader != 0 && slices.ContainsFunc(covering, func(c Copy) bool {
 		return f.TakenAt.Sub(c.TakenAt) <= liveCopyAge<<min(len(covering)-1, 8)

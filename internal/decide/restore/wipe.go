@@ -1,6 +1,8 @@
 package restore
 
 import (
+	"cmp"
+
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
@@ -16,19 +18,19 @@ func (r Restore) wipeNext(f facts.Cluster, planes []facts.Machine) step.Decision
 	holders := 0
 	for _, m := range planes {
 		d := r.wipe(f, m)
-		first = firstNonNil(first, d)
+		first = cmp.Or[step.Decision](first, d)
 		switch d := d.(type) {
 		case step.Act:
 			if etcd.MayHaveData(step.NewTarget(f, m).Live) {
 				holders++
 			}
 			if d.Step == step.RecordBoot {
-				note = firstNonNil(note, d)
+				note = cmp.Or[step.Decision](note, d)
 			} else {
-				wipe = firstNonNil(wipe, d)
+				wipe = cmp.Or[step.Decision](wipe, d)
 			}
 		case step.Refuse:
-			refusal = firstNonNil(refusal, d)
+			refusal = cmp.Or[step.Decision](refusal, d)
 		case step.Wait, step.Done:
 		}
 	}
@@ -37,19 +39,9 @@ func (r Restore) wipeNext(f facts.Cluster, planes []facts.Machine) step.Decision
 	case (!serves && !r.isNamed(f)) || !etcd.HasQuorum(holders, f.ApprovedControlPlanes()):
 		return first
 	case holders == len(planes):
-		return firstNonNil(note, wipe)
+		return cmp.Or[step.Decision](note, wipe)
 	}
-	return firstNonNil(refusal, wipe, note)
-}
-
-// firstNonNil returns the first decision that is not nil.
-func firstNonNil(all ...step.Decision) step.Decision {
-	for _, d := range all {
-		if d != nil {
-			return d
-		}
-	}
-	return nil
+	return cmp.Or[step.Decision](refusal, wipe, note)
 }
 
 // wipe returns nil once a control plane has no etcd data. If a reset has left data behind, the new boot ID is recorded and the wipe is

@@ -194,8 +194,8 @@ func (r *candidate) isAvailable(o *facts.Machine) bool {
 // drain timed out is retried after the machines that have not been tried since.
 func (r *candidate) compare(a, b *facts.Machine) int {
 	return cmp.Or(
-		cmp.Compare(progressRank(a), progressRank(b)), r.compareRoles(a, b), a.Config.Postponed.Compare(b.Config.Postponed),
-		cmp.Compare(r.leaderRank(a), r.leaderRank(b)), cmp.Compare(a.Name, b.Name),
+		rank(b.Config.Unverified)-rank(a.Config.Unverified), r.compareRoles(a, b), a.Config.Postponed.Compare(b.Config.Postponed),
+		rank(slices.Contains(r.leaders, a.ID))-rank(slices.Contains(r.leaders, b.ID)), cmp.Compare(a.Name, b.Name),
 	)
 }
 
@@ -207,17 +207,9 @@ func (r *candidate) compareRoles(a, b *facts.Machine) int {
 	return cmp.Compare(a.Role, b.Role)
 }
 
-// progressRank returns 0 for a machine that has received a change and is not yet known to be healthy with it, and 1 otherwise.
-func progressRank(m *facts.Machine) int {
-	if m.Config.Unverified {
-		return 0
-	}
-	return 1
-}
-
-// leaderRank returns 1 for the machine that runs the etcd leader, and 0 otherwise.
-func (r *candidate) leaderRank(m *facts.Machine) int {
-	if slices.Contains(r.leaders, m.ID) {
+// rank sorts false before true.
+func rank(b bool) int {
+	if b {
 		return 1
 	}
 	return 0

@@ -77,11 +77,7 @@ func isAlwaysPresent(label string) bool {
 
 func find(m facts.Machine, name string) (facts.Volume, bool) {
 	volumes, _ := m.Volumes.Get()
-	i := slices.IndexFunc(volumes, func(v facts.Volume) bool { return v.Name == name })
-	if i < 0 {
-		return facts.Volume{}, false
-	}
-	return volumes[i], true
+	return facts.Find(volumes, func(v facts.Volume) bool { return v.Name == name })
 }
 
 // Labels returns the entries of reset.wipe that Talos accepts in a reset. It rejects the whole request for a volume without a device.
