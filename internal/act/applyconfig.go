@@ -22,7 +22,7 @@ import (
 // A Configurer applies a machine configuration. *talos.Client implements it.
 type Configurer interface {
 	SystemReader
-	ApplyConfig(ctx context.Context, config []byte, mode talos.Mode) (talos.ApplyResult, error)
+	ApplyConfig(ctx context.Context, config []byte, mode talos.Mode) error
 }
 
 // A Change is a new configuration or Talos version for a running machine.
@@ -114,7 +114,7 @@ func applyConfig(ctx context.Context, t Target, m Configurer, config []byte, mod
 	if err := verifyIdentity(ctx, t, m); err != nil {
 		return fmt.Errorf("cannot apply the configuration of %q: %w", t.Name, err)
 	}
-	if _, err := m.ApplyConfig(ctx, config, mode); err != nil {
+	if err := m.ApplyConfig(ctx, config, mode); err != nil {
 		return fmt.Errorf("cannot apply the configuration of %q: %w", t.Name, err)
 	}
 	return nil

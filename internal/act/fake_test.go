@@ -63,7 +63,7 @@ func newMachine(t *testing.T, l *ledger, err error) testMachine {
 	m := c.Add(target.Name, true)
 	m.Active = []byte("config")
 	api := c.API(m.Address, false)
-	if _, err := api.ApplyConfig(t.Context(), m.Active, talos.Staged); err != nil { // This makes the configuration on disk readable.
+	if err := api.ApplyConfig(t.Context(), m.Active, talos.Staged); err != nil { // This makes the configuration on disk readable.
 		t.Fatal(err)
 	}
 	c.Teardown, m.UUID, m.GRUB = true, uuid, true

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -38,19 +40,10 @@ func (c *Call) listNames(ctx context.Context, l client.ObjectList) []string {
 		return nil
 	}
 	var names []string
-	switch l := l.(type) {
-	case *v1alpha1.TalosClusterList:
-		for i := range l.Items {
-			names = append(names, l.Items[i].GetName())
-		}
-	case *v1alpha1.TalosMachineList:
-		for i := range l.Items {
-			names = append(names, l.Items[i].GetName())
-		}
-	case *v1alpha1.TalosOperationList:
-		for i := range l.Items {
-			names = append(names, l.Items[i].GetName())
-		}
-	}
+	_ = meta.EachListItem(l, func(item runtime.Object) error { // The function returns no error.
+		o, _ := item.(client.Object)
+		names = append(names, o.GetName())
+		return nil
+	})
 	return names
 }

@@ -72,7 +72,7 @@ func TestRotation(t *testing.T) {
 			t.Errorf("%s: it has taken on what it was not given", want)
 		}
 		data := render(t, a.Bundle().WithHistory("v1.13.9"), "cp", machineconfig.RoleControlPlane)
-		if _, err := a.Machine(address).ApplyConfig(t.Context(), data, talos.NoReboot); err != nil {
+		if err := a.Machine(address).ApplyConfig(t.Context(), data, talos.NoReboot); err != nil {
 			t.Fatalf("%s: it does not answer before it has taken it on: %v", want, err)
 		}
 		kit.Eventually(t, "the machine is in phase "+string(want), func() error { return a.TakenOn(t.Context(), address) })

@@ -264,22 +264,19 @@ func TestWrites(t *testing.T) {
 	}{
 		"ApplyAuto": {
 			func(ctx context.Context, c *Client) error {
-				_, err := c.ApplyConfig(ctx, []byte("x"), Auto)
-				return err
+				return c.ApplyConfig(ctx, []byte("x"), Auto)
 			},
 			&machineapi.ApplyConfigurationRequest{Data: []byte("x"), Mode: machineapi.ApplyConfigurationRequest_AUTO},
 		},
 		"ApplyNoReboot": {
 			func(ctx context.Context, c *Client) error {
-				_, err := c.ApplyConfig(ctx, []byte("x"), NoReboot)
-				return err
+				return c.ApplyConfig(ctx, []byte("x"), NoReboot)
 			},
 			&machineapi.ApplyConfigurationRequest{Data: []byte("x"), Mode: machineapi.ApplyConfigurationRequest_NO_REBOOT},
 		},
 		"ApplyStaged": {
 			func(ctx context.Context, c *Client) error {
-				_, err := c.ApplyConfig(ctx, []byte("x"), Staged)
-				return err
+				return c.ApplyConfig(ctx, []byte("x"), Staged)
 			},
 			&machineapi.ApplyConfigurationRequest{Data: []byte("x"), Mode: machineapi.ApplyConfigurationRequest_STAGED},
 		},

@@ -12,13 +12,13 @@ import (
 const checkpointKey = meta.UserReserved3
 
 // Checkpoint reads the value of the key, or an empty string if there is none.
-func (c *Client) Checkpoint(ctx context.Context) (value string, err error) {
-	err = c.read(ctx, "read the checkpoint", func(ctx context.Context, at *conn) error {
+func (c *Client) Checkpoint(ctx context.Context) (string, error) {
+	value, err := read(ctx, c, "read the checkpoint", func(ctx context.Context, at *conn) (value string, _ error) {
 		r, err := getResource[*runtime.MetaKey](ctx, at, runtime.NamespaceName, runtime.MetaKeyType, runtime.MetaKeyTagToID(checkpointKey))
 		if err == nil {
 			value = r.TypedSpec().Value
 		}
-		return err
+		return value, err
 	})
 	if ClassOf(err) == NotFound {
 		return "", nil

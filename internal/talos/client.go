@@ -43,10 +43,12 @@ func (c *Client) Timeouts() (request, dial time.Duration) { return c.request, c.
 type sentFlag = atomic.Bool
 
 // read makes a read-only call.
-func (c *Client) read(ctx context.Context, op string, f func(context.Context, *conn) error) error {
-	return c.call(ctx, op, attempt{timeout: c.request}, func(ctx context.Context, n *conn) error {
-		return f(privateDeadline{ctx}, n) //nolint:contextcheck // The wrapper is canceled together with ctx.
+func read[T any](ctx context.Context, c *Client, op string, f func(context.Context, *conn) (T, error)) (out T, err error) {
+	err = c.call(ctx, op, attempt{timeout: c.request}, func(ctx context.Context, n *conn) (err error) {
+		out, err = f(privateDeadline{ctx}, n) //nolint:contextcheck // The wrapper is canceled together with ctx.
+		return err
 	})
+	return out, err
 }
 
 // A privateDeadline enforces a deadline without sending it to the machine. gRPC sends deadlines in a header whose value differs for each

@@ -46,54 +46,48 @@ type Alarm struct {
 
 // EtcdStatus reads the status of the machine's etcd member. It works without quorum, and also on learners.
 func (c *Client) EtcdStatus(ctx context.Context) (EtcdStatus, error) {
-	var out EtcdStatus
-	err := c.read(ctx, "read the etcd status", func(ctx context.Context, n *conn) error {
+	return read(ctx, c, "read the etcd status", func(ctx context.Context, n *conn) (out EtcdStatus, _ error) {
 		m, err := singleMessage(n.machine.EtcdStatus(ctx, &emptypb.Empty{}))
 		if err != nil {
-			return err
+			return out, err
 		}
 		s := m.GetMemberStatus()
 		if s.GetMemberId() == 0 {
-			return responseError(Other, "the machine returned no etcd member ID")
+			return out, responseError(Other, "the machine returned no etcd member ID")
 		}
-		out = EtcdStatus{
+		return EtcdStatus{
 			Member: s.GetMemberId(), Leader: s.GetLeader(),
 			Term: s.GetRaftTerm(), RaftIndex: s.GetRaftIndex(), AppliedIndex: s.GetRaftAppliedIndex(),
 			Storage: s.GetStorageVersion(), Size: s.GetDbSize(), InUse: s.GetDbSizeInUse(),
 			Learner: s.GetIsLearner(), Errors: s.GetErrors(),
-		}
-		return nil
+		}, nil
 	})
-	return out, err
 }
 
 // EtcdMembers reads the member list from the machine's local etcd member only. The member must be a voter and have a leader; otherwise
 // the error has the class IsLearner, NoLeader or Timeout.
 func (c *Client) EtcdMembers(ctx context.Context) ([]Member, error) {
-	var out []Member
-	err := c.read(ctx, "list the etcd members", func(ctx context.Context, n *conn) error {
+	return read(ctx, c, "list the etcd members", func(ctx context.Context, n *conn) (out []Member, _ error) {
 		m, err := singleMessage(n.machine.EtcdMemberList(ctx, &machineapi.EtcdMemberListRequest{QueryLocal: true}))
 		if err != nil {
-			return err
+			return out, err
 		}
 		for _, e := range m.GetMembers() {
 			out = append(out, Member{ID: e.GetId(), Name: e.GetHostname(), Learner: e.GetIsLearner(), PeerHosts: hostsOf(e.GetPeerUrls())})
 		}
 		if len(out) == 0 {
-			return responseError(Other, "the machine returned an empty etcd member list")
+			return out, responseError(Other, "the machine returned an empty etcd member list")
 		}
-		return nil
+		return out, nil
 	})
-	return out, err
 }
 
 // EtcdAlarms reads the alarms that are raised for any member.
 func (c *Client) EtcdAlarms(ctx context.Context) ([]Alarm, error) {
-	var out []Alarm
-	err := c.read(ctx, "list the etcd alarms", func(ctx context.Context, n *conn) error {
+	return read(ctx, c, "list the etcd alarms", func(ctx context.Context, n *conn) (out []Alarm, _ error) {
 		r, err := n.machine.EtcdAlarmList(ctx, &emptypb.Empty{})
 		if err != nil {
-			return err
+			return out, err
 		}
 		for _, m := range r.GetMessages() {
 			for _, a := range m.GetMemberAlarms() {
@@ -102,9 +96,8 @@ func (c *Client) EtcdAlarms(ctx context.Context) ([]Alarm, error) {
 				}
 			}
 		}
-		return nil
+		return out, nil
 	})
-	return out, err
 }
 
 // hostsOf returns the host of each URL, normalized like a machine address. A URL that cannot be parsed is returned unchanged, so it can

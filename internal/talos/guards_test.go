@@ -2,7 +2,6 @@ package talos
 
 import (
 	"context"
-	"strings"
 	"testing"
 	"time"
 
@@ -117,18 +116,5 @@ func TestMultiMachineResponseIsRejected(t *testing.T) {
 	}
 	if s, err := c.EtcdStatus(t.Context()); ClassOf(err) != Other {
 		t.Errorf("EtcdStatus: %+v, %v", s, err)
-	}
-}
-
-// TestDetailsAreRedacted: a machine may quote a configuration in what it says of one, and that is full of keys.
-func TestDetailsAreRedacted(t *testing.T) {
-	const token = "abcdef.0123456789abcdef"
-	m, c := running(t)
-	m.unary = func(context.Context, string, any) (any, error) {
-		return &machineapi.ApplyConfigurationResponse{Messages: []*machineapi.ApplyConfiguration{{ModeDetails: "applied, token " + token}}}, nil
-	}
-	r, err := c.ApplyConfig(t.Context(), []byte("x"), NoReboot)
-	if err != nil || strings.Contains(r.Details, token) || !strings.Contains(r.Details, "applied") {
-		t.Errorf("details: %q, %v", r.Details, err)
 	}
 }

@@ -29,8 +29,7 @@ type System struct {
 
 // System reads the machine's hardware identity. It also works in maintenance mode.
 func (c *Client) System(ctx context.Context) (System, error) {
-	var out System
-	err := c.read(ctx, "read the system information", func(ctx context.Context, n *conn) error {
+	return read(ctx, c, "read the system information", func(ctx context.Context, n *conn) (out System, _ error) {
 		r, err := getResource[*hardware.SystemInformation](ctx, n, hardware.NamespaceName, hardware.SystemInformationType,
 			hardware.SystemInformationID)
 		switch {
@@ -39,9 +38,8 @@ func (c *Client) System(ctx context.Context) (System, error) {
 		case ClassOf(err) == NotFound:
 			out, err = systemWithoutSMBIOS(ctx, n, err)
 		}
-		return err
+		return out, err
 	})
-	return out, err
 }
 
 // systemWithoutSMBIOS handles a machine without system information, which Talos never publishes in a container or without an SMBIOS table.
@@ -61,11 +59,10 @@ func systemWithoutSMBIOS(ctx context.Context, n *conn, notFound error) (System, 
 // HardwareAddresses reads the permanent MAC addresses of the physical network interfaces, connected interfaces first. Unlike the current
 // addresses, they do not change when an interface joins a bond. It also works in maintenance mode.
 func (c *Client) HardwareAddresses(ctx context.Context) ([]string, error) {
-	var out []string
-	err := c.read(ctx, "read the network interfaces", func(ctx context.Context, n *conn) error {
+	out, err := read(ctx, c, "read the network interfaces", func(ctx context.Context, n *conn) (out []string, _ error) {
 		list, err := n.cosi.List(ctx, resource.NewMetadata(network.NamespaceName, network.LinkStatusType, "", resource.VersionUndefined))
 		if err != nil {
-			return err
+			return out, err
 		}
 		byLinkState := map[bool][]string{}
 		for _, r := range list.Items {
@@ -75,8 +72,7 @@ func (c *Client) HardwareAddresses(ctx context.Context) ([]string, error) {
 		}
 		slices.Sort(byLinkState[true])
 		slices.Sort(byLinkState[false])
-		out = slices.Concat(byLinkState[true], byLinkState[false])
-		return nil
+		return slices.Concat(byLinkState[true], byLinkState[false]), nil
 	})
 	return out[:min(len(out), maxHardwareAddresses)], err
 }

@@ -31,38 +31,30 @@ type Image struct {
 
 // Image reads the details of the running Talos image. It also works in maintenance mode.
 func (c *Client) Image(ctx context.Context) (Image, error) {
-	var out Image
-	err := c.read(ctx, "read the running Talos image", func(ctx context.Context, n *conn) error {
-		out = Image{}
+	return read(ctx, c, "read the running Talos image", func(ctx context.Context, n *conn) (out Image, _ error) {
 		kind := resource.NewMetadata(runtime.NamespaceName, runtime.ExtensionStatusType, "", resource.VersionUndefined)
 		list, err := n.cosi.List(ctx, kind)
 		if err != nil {
-			return err
+			return out, err
 		}
 		for _, r := range list.Items {
 			if e, ok := r.(*runtime.ExtensionStatus); ok {
 				out.addExtension(e)
 			}
 		}
-		platform, err := getResource[*runtime.PlatformMetadata](
-			ctx,
-			n,
-			runtime.NamespaceName,
-			runtime.PlatformMetadataType,
-			runtime.PlatformMetadataID,
-		)
+		platform, err := getResource[*runtime.PlatformMetadata](ctx, n, runtime.NamespaceName, runtime.PlatformMetadataType,
+			runtime.PlatformMetadataID)
 		if err != nil {
-			return err
+			return out, err
 		}
 		security, err := getResource[*runtime.SecurityState](ctx, n, runtime.NamespaceName, runtime.SecurityStateType, runtime.SecurityStateID)
 		if err != nil {
-			return err
+			return out, err
 		}
 		out.Platform, out.SecureBoot = platform.TypedSpec().Platform, security.TypedSpec().SecureBoot
 		out.SystemdBoot = security.TypedSpec().BootedWithUKI
-		return nil
+		return out, nil
 	})
-	return out, err
 }
 
 // factoryAuthor matches the URL in the author of a schematic extension. Earlier factories do not record it.

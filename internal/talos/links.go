@@ -31,20 +31,18 @@ func (l Link) Names() []string {
 
 // Links reads the network interfaces and their addresses. It also works in maintenance mode.
 func (c *Client) Links(ctx context.Context) ([]Link, error) {
-	var out []Link
-	err := c.read(ctx, "read the network interfaces", func(ctx context.Context, n *conn) error {
+	return read(ctx, c, "read the network interfaces", func(ctx context.Context, n *conn) (out []Link, _ error) {
 		list := func(t resource.Type) (resource.List, error) {
 			return n.cosi.List(ctx, resource.NewMetadata(network.NamespaceName, t, "", resource.VersionUndefined))
 		}
 		links, err := list(network.LinkStatusType)
 		if err != nil {
-			return err
+			return out, err
 		}
 		addresses, err := list(network.AddressStatusType)
 		out = joinAddresses(links, addresses)
-		return err
+		return out, err
 	})
-	return out, err
 }
 
 func joinAddresses(links, addresses resource.List) []Link {

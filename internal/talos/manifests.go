@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 
-	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 )
 
@@ -31,18 +30,12 @@ func (m Manifest) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, "talos.
 // Manifests reads the Kubernetes manifests of a control plane node, sorted by name. An empty list is never a valid desired state, so
 // workers and nodes that have not rendered their manifests yet return a NotReady error.
 func (c *Client) Manifests(ctx context.Context) ([]Manifest, error) {
-	var out []Manifest
-	err := c.read(ctx, "read the Kubernetes manifests", func(ctx context.Context, n *conn) error {
-		out = nil
-		list, err := n.cosi.List(ctx, resource.NewMetadata(k8s.ControlPlaneNamespaceName, k8s.ManifestType, "", resource.VersionUndefined))
+	return read(ctx, c, "read the Kubernetes manifests", func(ctx context.Context, n *conn) (out []Manifest, _ error) {
+		list, err := listResources[*k8s.Manifest](ctx, n, k8s.ControlPlaneNamespaceName, k8s.ManifestType)
 		if err != nil {
-			return err
+			return out, err
 		}
-		for _, r := range list.Items {
-			m, ok := r.(*k8s.Manifest)
-			if !ok {
-				return responseError(Other, "resource "+k8s.ManifestType+" has an unexpected format")
-			}
+		for _, m := range list {
 			next := Manifest{Name: m.Metadata().ID(), FromUser: m.Metadata().Owner() == userManifestOwner}
 			for _, item := range m.TypedSpec().Items {
 				next.Objects = append(next.Objects, item.Object)
@@ -50,10 +43,9 @@ func (c *Client) Manifests(ctx context.Context) ([]Manifest, error) {
 			out = append(out, next)
 		}
 		if len(out) == 0 {
-			return responseError(NotReady, "the machine has no manifests for Kubernetes yet")
+			return out, responseError(NotReady, "the machine has no manifests for Kubernetes yet")
 		}
 		slices.SortFunc(out, func(a, b Manifest) int { return cmp.Compare(a.Name, b.Name) })
-		return nil
+		return out, nil
 	})
-	return out, err
 }

@@ -1,6 +1,7 @@
 package talos
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -74,15 +75,9 @@ type connKey struct {
 
 // NewPool returns an empty pool.
 func NewPool(o Options) *Pool {
-	if o.RequestTimeout <= 0 {
-		o.RequestTimeout = DefaultRequestTimeout
-	}
-	if o.DialTimeout <= 0 {
-		o.DialTimeout = DefaultDialTimeout
-	}
-	if o.IdleTimeout <= 0 {
-		o.IdleTimeout = DefaultIdleTimeout
-	}
+	o.RequestTimeout = cmp.Or(max(o.RequestTimeout, 0), DefaultRequestTimeout)
+	o.DialTimeout = cmp.Or(max(o.DialTimeout, 0), DefaultDialTimeout)
+	o.IdleTimeout = cmp.Or(max(o.IdleTimeout, 0), DefaultIdleTimeout)
 	if o.Now == nil {
 		o.Now = time.Now //nolint:forbidigo // This is the default of an option, and it only measures how long a socket is idle.
 	}

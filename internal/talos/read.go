@@ -72,19 +72,17 @@ func (Config) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, "talos.Conf
 
 // Status reads the stage and readiness of the machine. It also works in maintenance mode.
 func (c *Client) Status(ctx context.Context) (Status, error) {
-	var out Status
-	err := c.read(ctx, "read the machine status", func(ctx context.Context, n *conn) error {
+	return read(ctx, c, "read the machine status", func(ctx context.Context, n *conn) (out Status, _ error) {
 		r, err := getResource[*runtime.MachineStatus](ctx, n, runtime.NamespaceName, runtime.MachineStatusType, runtime.MachineStatusID)
 		if err != nil {
-			return err
+			return out, err
 		}
 		out = statusOf(r)
 		if stage := r.TypedSpec().Stage; stage == runtime.MachineStageBooting || stage == runtime.MachineStageInstalling {
 			out.InstallError = installError(ctx, n)
 		}
-		return nil
+		return out, nil
 	})
-	return out, err
 }
 
 // installError reads the error of an unattended install. A failed read is ignored: Talos before 1.14 does not have the resource, and
@@ -110,38 +108,34 @@ func statusOf(r *runtime.MachineStatus) Status {
 
 // Nodename reads the Node name that the machine's kubelet uses. It returns a NotFound error if the name is not set yet.
 func (c *Client) Nodename(ctx context.Context) (string, error) {
-	var out string
-	err := c.read(ctx, "read the Node name", func(ctx context.Context, n *conn) error {
+	return read(ctx, c, "read the Node name", func(ctx context.Context, n *conn) (out string, _ error) {
 		r, err := getResource[*k8s.Nodename](ctx, n, k8s.NamespaceName, k8s.NodenameType, k8s.NodenameID)
 		if err != nil {
-			return err
+			return out, err
 		}
 		if out = r.TypedSpec().Nodename; out == "" {
-			return responseError(NotFound, "the machine has no Node name yet")
+			return out, responseError(NotFound, "the machine has no Node name yet")
 		}
-		return nil
+		return out, nil
 	})
-	return out, err
 }
 
 // Version reads the running Talos version, with its leading v. It also works in maintenance mode.
 func (c *Client) Version(ctx context.Context) (string, error) {
-	var out string
-	err := c.read(ctx, "read the Talos version", func(ctx context.Context, n *conn) error {
+	return read(ctx, c, "read the Talos version", func(ctx context.Context, n *conn) (out string, _ error) {
 		m, err := singleMessage(n.machine.Version(ctx, &emptypb.Empty{}))
 		out = m.GetVersion().GetTag()
 		if status.Code(err) == codes.Unimplemented { // In maintenance mode, Talos 1.12 exposes the version only as a resource.
 			out, err = versionResource(ctx, n)
 		}
 		if err != nil {
-			return err
+			return out, err
 		}
 		if out == "" {
-			return responseError(Other, "the machine returned no version")
+			return out, responseError(Other, "the machine returned no version")
 		}
-		return nil
+		return out, nil
 	})
-	return out, err
 }
 
 func versionResource(ctx context.Context, n *conn) (string, error) {
@@ -189,48 +183,44 @@ func (c *Client) BootTime(ctx context.Context) (time.Time, error) {
 
 // readFile returns the content of a file of at most limit bytes.
 func (c *Client) readFile(ctx context.Context, op, path string, limit int) (string, error) {
-	var out string
-	err := c.read(ctx, op, func(ctx context.Context, n *conn) error {
+	return read(ctx, c, op, func(ctx context.Context, n *conn) (out string, _ error) {
 		stream, err := n.machine.Read(ctx, &machineapi.ReadRequest{Path: path})
 		if err != nil {
-			return err
+			return out, err
 		}
 		var b strings.Builder
 		for {
 			frame, err := stream.Recv()
 			if errors.Is(err, io.EOF) {
-				out = b.String()
-				return nil
+				return b.String(), nil
 			}
 			if err != nil {
-				return err
+				return out, err
 			}
 			//nolint:staticcheck // Talos before 1.14 reports errors in this deprecated field.
 			if text := frame.GetMetadata().GetError(); text != "" {
-				return responseError(Other, normalizeMessage(redactSecrets(text)))
+				return out, responseError(Other, normalizeMessage(redactSecrets(text)))
 			}
 			if b.Write(frame.GetBytes()); b.Len() > limit {
-				return responseError(Other, "the machine returned more data than expected")
+				return out, responseError(Other, "the machine returned more data than expected")
 			}
 		}
 	})
-	return out, err
 }
 
 // Config reads the active and the persistent machine configuration in one call. It does not decode them, so it also works for documents
 // that only a newer Talos version supports.
 func (c *Client) Config(ctx context.Context) (Config, error) {
-	var out Config
-	err := c.read(ctx, "read the machine configuration", func(ctx context.Context, n *conn) error {
+	return read(ctx, c, "read the machine configuration", func(ctx context.Context, n *conn) (out Config, _ error) {
 		kind := resource.NewMetadata(config.NamespaceName, config.MachineConfigType, "", resource.VersionUndefined)
 		list, err := n.cosi.List(ctx, kind, state.WithListUnmarshalOptions(state.WithSkipProtobufUnmarshal()))
 		if err != nil {
-			return err
+			return out, err
 		}
 		for _, r := range list.Items {
 			raw, err := rawConfig(r)
 			if err != nil {
-				return err
+				return out, err
 			}
 			switch r.Metadata().ID() {
 			case config.ActiveID:
@@ -241,9 +231,8 @@ func (c *Client) Config(ctx context.Context) (Config, error) {
 			}
 		}
 		out.Unmodified = out.Unmodified && out.Persistent == nil
-		return nil
+		return out, nil
 	})
-	return out, err
 }
 
 func rawConfig(r resource.Resource) ([]byte, error) {
@@ -264,13 +253,12 @@ func rawConfig(r resource.Resource) ([]byte, error) {
 
 // SideroLink returns the host that manages the machine through SideroLink, such as Omni. It returns an empty string if there is none.
 func (c *Client) SideroLink(ctx context.Context) (string, error) {
-	var out string
-	err := c.read(ctx, "read the SideroLink status", func(ctx context.Context, n *conn) error {
+	out, err := read(ctx, c, "read the SideroLink status", func(ctx context.Context, n *conn) (out string, _ error) {
 		r, err := getResource[*siderolink.Status](ctx, n, config.NamespaceName, siderolink.StatusType, siderolink.StatusID)
 		if err == nil {
 			out = r.TypedSpec().Host
 		}
-		return err
+		return out, err
 	})
 	if ClassOf(err) == NotFound {
 		return "", nil
@@ -299,17 +287,12 @@ type Disk struct {
 // Disks reads the writable disks of the machine, sorted by device path. It also works in maintenance mode. The values are untrusted, so
 // long values are truncated.
 func (c *Client) Disks(ctx context.Context) ([]Disk, error) {
-	var out []Disk
-	err := c.read(ctx, "read the disks", func(ctx context.Context, n *conn) error {
-		list, err := n.cosi.List(ctx, resource.NewMetadata(block.NamespaceName, block.DiskType, "", resource.VersionUndefined))
+	return read(ctx, c, "read the disks", func(ctx context.Context, n *conn) (out []Disk, _ error) {
+		list, err := listResources[*block.Disk](ctx, n, block.NamespaceName, block.DiskType)
 		if err != nil {
-			return err
+			return out, err
 		}
-		for _, r := range list.Items {
-			d, ok := r.(*block.Disk)
-			if !ok {
-				return responseError(Other, "resource "+block.DiskType+" has an unexpected format")
-			}
+		for _, d := range list {
 			if s := d.TypedSpec(); !s.Readonly && !s.CDROM {
 				out = append(out, Disk{
 					Device:     truncateLabel(s.DevPath),
@@ -326,23 +309,20 @@ func (c *Client) Disks(ctx context.Context) ([]Disk, error) {
 			}
 		}
 		slices.SortFunc(out, func(a, b Disk) int { return strings.Compare(a.Device, b.Device) })
-		return nil
+		return out, nil
 	})
-	return out, err
 }
 
 // SystemDisk reads the device on which Talos is installed. It returns a NotFound error if the machine runs from another medium, such as
 // an ISO.
 func (c *Client) SystemDisk(ctx context.Context) (string, error) {
-	var out string
-	err := c.read(ctx, "read the system disk", func(ctx context.Context, n *conn) error {
+	return read(ctx, c, "read the system disk", func(ctx context.Context, n *conn) (out string, _ error) {
 		r, err := getResource[*block.SystemDisk](ctx, n, block.NamespaceName, block.SystemDiskType, block.SystemDiskID)
 		if err == nil {
 			out = r.TypedSpec().DevPath
 		}
-		return err
+		return out, err
 	})
-	return out, err
 }
 
 // truncateLabel shortens text for display and removes invalid UTF-8.
@@ -377,11 +357,10 @@ const etcdService = "etcd"
 // EtcdService reads the state of the machine's etcd service. It returns a NotFound error if the machine has no etcd service, as on a
 // worker.
 func (c *Client) EtcdService(ctx context.Context) (Service, error) {
-	var out Service
-	err := c.read(ctx, "read the state of the etcd service", func(ctx context.Context, n *conn) error {
+	return read(ctx, c, "read the state of the etcd service", func(ctx context.Context, n *conn) (out Service, _ error) {
 		m, err := singleMessage(n.machine.ServiceList(ctx, &emptypb.Empty{}))
 		if err != nil {
-			return err
+			return out, err
 		}
 		for _, s := range m.GetServices() {
 			if s.GetId() == etcdService {
@@ -390,42 +369,51 @@ func (c *Client) EtcdService(ctx context.Context) (Service, error) {
 				if events := s.GetEvents().GetEvents(); len(events) > 0 {
 					out.Says = normalizeMessage(redactSecrets(events[len(events)-1].GetMsg()))
 				}
-				return nil
+				return out, nil
 			}
 		}
-		return responseError(NotFound, "the machine has no etcd service")
+		return out, responseError(NotFound, "the machine has no etcd service")
 	})
-	return out, err
 }
 
 // HasEtcdData reports whether the machine's etcd data directory contains any files. The result is reliable only once the etcd service has
 // reached the Preparing state. Before that, the volume may not be mounted, and the directory can appear empty.
 func (c *Client) HasEtcdData(ctx context.Context) (bool, error) {
-	has := false
-	err := c.read(ctx, "list the etcd data directory", func(ctx context.Context, n *conn) error {
+	return read(ctx, c, "list the etcd data directory", func(ctx context.Context, n *conn) (has bool, _ error) {
 		stream, err := n.machine.List(ctx, &machineapi.ListRequest{Root: constants.EtcdDataPath})
 		if err != nil {
-			return err
+			return has, err
 		}
 		seen, listed := false, false
 		for {
 			f, err := stream.Recv()
 			switch {
 			case errors.Is(err, io.EOF) && listed:
-				has = seen
-				return nil
+				return seen, nil
 			case errors.Is(err, io.EOF):
-				return responseError(Other, "the machine returned no directory listing")
+				return has, responseError(Other, "the machine returned no directory listing")
 			case err != nil:
-				return err
+				return has, err
 			case f.GetError() != "":
-				return responseError(Other, normalizeMessage(redactSecrets(f.GetError())))
+				return has, responseError(Other, normalizeMessage(redactSecrets(f.GetError())))
 			}
 			listed = true // The first entry is the directory itself, named ".".
 			seen = seen || f.GetRelativeName() != "."
 		}
 	})
-	return has, err
+}
+
+// listResources returns all resources of a type.
+func listResources[R resource.Resource](ctx context.Context, n *conn, namespace resource.Namespace, t resource.Type) ([]R, error) {
+	list, err := n.cosi.List(ctx, resource.NewMetadata(namespace, t, "", resource.VersionUndefined))
+	all := make([]R, len(list.Items))
+	for i, r := range list.Items {
+		var ok bool
+		if all[i], ok = r.(R); !ok {
+			return nil, responseError(Other, "resource "+t+" has an unexpected format")
+		}
+	}
+	return all, err
 }
 
 // getResource reads one resource and converts it to its Go type.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
 )
@@ -36,26 +35,19 @@ func PodVersion(annotations map[string]string) string {
 
 // StaticPods reads the control plane static pods that the machine's kubelet should run. A worker has none.
 func (c *Client) StaticPods(ctx context.Context) ([]StaticPod, error) {
-	var out []StaticPod
-	err := c.read(ctx, "read the static pods", func(ctx context.Context, n *conn) error {
-		out = nil
-		list, err := n.cosi.List(ctx, resource.NewMetadata(k8s.NamespaceName, k8s.StaticPodType, "", resource.VersionUndefined))
+	return read(ctx, c, "read the static pods", func(ctx context.Context, n *conn) (out []StaticPod, _ error) {
+		list, err := listResources[*k8s.StaticPod](ctx, n, k8s.NamespaceName, k8s.StaticPodType)
 		if err != nil {
-			return err
+			return out, err
 		}
-		for _, r := range list.Items {
-			p, ok := r.(*k8s.StaticPod)
-			if !ok {
-				return responseError(Other, "resource "+k8s.StaticPodType+" has an unexpected format")
-			}
+		for _, p := range list {
 			if version := PodVersion(annotationsOf(p.TypedSpec().Pod)); strings.Trim(version, "/") != "" { // User-defined pods have no version.
 				command := commandOf(p.TypedSpec().Pod)
 				out = append(out, StaticPod{Name: p.Metadata().ID(), Version: version, Port: portOf(command), Command: command})
 			}
 		}
-		return nil
+		return out, nil
 	})
-	return out, err
 }
 
 // annotationsOf returns the annotations of an unstructured pod.
@@ -110,16 +102,13 @@ type Kubelet struct {
 
 // Kubelet reads the image, arguments and feature gates of the machine's kubelet.
 func (c *Client) Kubelet(ctx context.Context) (Kubelet, error) {
-	var out Kubelet
-	err := c.read(ctx, "read the kubelet spec", func(ctx context.Context, n *conn) error {
+	return read(ctx, c, "read the kubelet spec", func(ctx context.Context, n *conn) (out Kubelet, _ error) {
 		r, err := getResource[*k8s.KubeletSpec](ctx, n, k8s.NamespaceName, k8s.KubeletSpecType, k8s.KubeletID)
 		if err != nil {
-			return err
+			return out, err
 		}
 		spec := r.TypedSpec()
 		gates, _ := spec.Config["featureGates"].(map[string]any)
-		out = Kubelet{Image: spec.Image, Args: spec.Args, FeatureGates: slices.Sorted(maps.Keys(gates))}
-		return nil
+		return Kubelet{Image: spec.Image, Args: spec.Args, FeatureGates: slices.Sorted(maps.Keys(gates))}, nil
 	})
-	return out, err
 }

@@ -140,7 +140,7 @@ func askStranger(t *testing.T, ca Credentials, serve func(*testing.T, net.Listen
 		for _, ask := range []func(context.Context) error{
 			func(ctx context.Context) error { _, err := c.Status(ctx); return err },
 			func(ctx context.Context) error { _, err := c.Version(ctx); return err },
-			func(ctx context.Context) error { _, err := c.ApplyConfig(ctx, []byte("x"), Auto); return err },
+			func(ctx context.Context) error { return c.ApplyConfig(ctx, []byte("x"), Auto) },
 		} {
 			err := ask(t.Context())
 			if err == nil {
@@ -210,7 +210,7 @@ func TestMachineErrorsAreQuoted(t *testing.T) {
 		return nil, status.Error(codes.InvalidArgument, "there is no disk /dev/sdz")
 	}
 	c := pool(t, Options{}).Maintenance(m.address(), "")
-	_, err := c.ApplyConfig(t.Context(), []byte("x"), Auto)
+	err := c.ApplyConfig(t.Context(), []byte("x"), Auto)
 	if ClassOf(err) != Rejected || strings.Contains(err.Error(), "/dev/sdz") {
 		t.Errorf("before it has shown what it is: got %s: %v", ClassOf(err), err)
 	}
@@ -220,7 +220,7 @@ func TestMachineErrorsAreQuoted(t *testing.T) {
 	if _, err := c.System(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	_, err = c.ApplyConfig(t.Context(), []byte("x"), Auto)
+	err = c.ApplyConfig(t.Context(), []byte("x"), Auto)
 	if ClassOf(err) != Rejected || !strings.Contains(err.Error(), "/dev/sdz") {
 		t.Errorf("once it has shown what it is: got %s: %v, want its reason", ClassOf(err), err)
 	}

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 )
 
@@ -49,27 +48,20 @@ var keySlot = regexp.MustCompile(`^error \w+ key slot (\d{1,2})\b`)
 
 // Volumes returns the volumes, sorted by name. The format fields reflect the state on disk, regardless of the current configuration.
 func (c *Client) Volumes(ctx context.Context) ([]Volume, error) {
-	var out []Volume
-	err := c.read(ctx, "read the volume statuses", func(ctx context.Context, n *conn) error {
-		list, err := n.cosi.List(ctx, resource.NewMetadata(block.NamespaceName, block.VolumeStatusType, "", resource.VersionUndefined))
+	return read(ctx, c, "read the volume statuses", func(ctx context.Context, n *conn) (out []Volume, _ error) {
+		list, err := listResources[*block.VolumeStatus](ctx, n, block.NamespaceName, block.VolumeStatusType)
 		if err != nil {
-			return err
+			return out, err
 		}
-		out = nil
 		kinds := []block.VolumeType{block.VolumeTypePartition, block.VolumeTypeDisk, block.VolumeTypeDirectory}
-		for _, r := range list.Items {
-			status, ok := r.(*block.VolumeStatus)
-			if !ok {
-				return responseError(Other, "a VolumeStatus has an unexpected format")
-			}
+		for _, status := range list {
 			if slices.Contains(kinds, status.TypedSpec().Type) {
-				out = append(out, NewVolume(r.Metadata().ID(), *status.TypedSpec()))
+				out = append(out, NewVolume(status.Metadata().ID(), *status.TypedSpec()))
 			}
 		}
 		slices.SortFunc(out, func(a, b Volume) int { return strings.Compare(a.Name, b.Name) })
-		return nil
+		return out, nil
 	})
-	return out, err
 }
 
 // NewVolume converts the status that Talos reports.

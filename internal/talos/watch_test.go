@@ -70,8 +70,8 @@ func (m *machine) change(t *testing.T, r resource.Resource) {
 	}
 }
 
-// read is what a pass sees.
-func read(t *testing.T, c *Client) StateDigest {
+// readDigest returns the digest that a reconcile would compute.
+func readDigest(t *testing.T, c *Client) StateDigest {
 	t.Helper()
 	is, err := c.Config(t.Context())
 	if err != nil {
@@ -89,7 +89,7 @@ func TestWatch(t *testing.T) {
 	m, c := running(t)
 	w := watchOf(t, c)
 	first := w.next(t)
-	if got := read(t, c); got != first {
+	if got := readDigest(t, c); got != first {
 		t.Errorf("a pass sees %x, and the watch tells %x", got, first)
 	}
 
@@ -99,8 +99,8 @@ func TestWatch(t *testing.T) {
 	status.TypedSpec().Stage = runtime.MachineStageRebooting
 	m.change(t, status)
 	third := w.next(t)
-	if first == second || second == third || third != read(t, c) {
-		t.Errorf("the watch told %x, %x and %x; a pass sees %x", first, second, third, read(t, c))
+	if first == second || second == third || third != readDigest(t, c) {
+		t.Errorf("the watch told %x, %x and %x; a pass sees %x", first, second, third, readDigest(t, c))
 	}
 	if n := m.accepted(); n != 1 {
 		t.Errorf("there are %d connections, want the one that calls go over", n)

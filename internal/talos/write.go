@@ -29,33 +29,21 @@ var modes = map[Mode]machineapi.ApplyConfigurationRequest_Mode{
 	Staged:   machineapi.ApplyConfigurationRequest_STAGED,
 }
 
-// ApplyResult is the machine's response to an accepted configuration. Talos writes the configuration to disk asynchronously, so the
-// caller must read it back to confirm.
-type ApplyResult struct {
-	// Details is the message that Talos returned.
-	Details string
-}
-
 // leaveTimeout covers the waits inside Talos when a machine leaves etcd: three minutes for its member and five minutes for quorum.
 const leaveTimeout = 9 * time.Minute
 
-// ApplyConfig applies a machine configuration. It returns a Rejected error if Talos finds the configuration invalid.
-func (c *Client) ApplyConfig(ctx context.Context, data []byte, mode Mode) (ApplyResult, error) {
-	var out ApplyResult
+// ApplyConfig applies a machine configuration. It returns a Rejected error if Talos finds the configuration invalid. Talos writes the
+// configuration to disk asynchronously, so the caller must read it back.
+func (c *Client) ApplyConfig(ctx context.Context, data []byte, mode Mode) error {
 	const op = "apply the machine configuration"
 	m, ok := modes[mode]
 	if !ok || len(data) == 0 {
-		return out, c.newError(op, Rejected, errors.New("the configuration is empty or the apply mode is unknown"))
+		return c.newError(op, Rejected, errors.New("the configuration is empty or the apply mode is unknown"))
 	}
-	err := c.write(ctx, op, func(ctx context.Context, n *conn) error {
-		r, err := singleMessage(n.machine.ApplyConfiguration(ctx, &machineapi.ApplyConfigurationRequest{Data: data, Mode: m}))
-		if err != nil {
-			return err
-		}
-		out = ApplyResult{Details: redactSecrets(r.GetModeDetails())}
-		return nil
+	return c.write(ctx, op, func(ctx context.Context, n *conn) error {
+		_, err := singleMessage(n.machine.ApplyConfiguration(ctx, &machineapi.ApplyConfigurationRequest{Data: data, Mode: m}))
+		return err
 	})
-	return out, err
 }
 
 // TryConfig applies a configuration in try mode, without a reboot and without changing the configuration on disk. After revertAfter,

@@ -15,9 +15,7 @@ const requiredClaim = "claim"
 
 func requireClaim(in *Input, all map[string]*fnv1.ResourceSelector) {
 	if o := &in.Owner; o.Claim != "" {
-		all[requiredClaim] = &fnv1.ResourceSelector{
-			ApiVersion: o.ClaimAPIVersion, Kind: o.ClaimKind, Namespace: &o.Namespace, Match: &fnv1.ResourceSelector_MatchName{MatchName: o.Claim},
-		}
+		all[requiredClaim] = selectByName(o.ClaimAPIVersion, o.ClaimKind, &o.Namespace, o.Claim)
 	}
 }
 

@@ -40,31 +40,18 @@ type Group struct {
 // requireClasses adds the requirements for the classes and their VMs. A retiring VM also requires its TalosMachine by name, because the
 // query by label misses a TalosMachine whose label was removed.
 func requireClasses(in *Input, all map[string]*fnv1.ResourceSelector) {
+	version, namespace := v1alpha1.SchemeGroupVersion.String(), &in.Owner.Namespace
 	for _, g := range roster.ClassGroups(in.Spec) {
-		all[requiredClass+g.From.Class] = &fnv1.ResourceSelector{
-			ApiVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosMachineClassKind,
-			Match: &fnv1.ResourceSelector_MatchName{MatchName: g.From.Class},
-		}
+		all[requiredClass+g.From.Class] = selectByName(version, v1alpha1.TalosMachineClassKind, nil, g.From.Class)
 	}
-
 	for name, kind := range in.VMKinds {
-		all[requiredVMs+name] = &fnv1.ResourceSelector{
-			ApiVersion: kind.APIVersion, Kind: kind.Kind, Namespace: &in.Owner.Namespace,
-			Match: &fnv1.ResourceSelector_MatchLabels{MatchLabels: &fnv1.MatchLabels{Labels: map[string]string{topology.LabelClass: name}}},
-		}
+		all[requiredVMs+name] = selectByLabels(kind.APIVersion, kind.Kind, namespace, map[string]string{topology.LabelClass: name})
 		// A VM of an earlier class keeps its name while it is being deleted.
-		all[requiredOwnVMs+name] = &fnv1.ResourceSelector{
-			ApiVersion: kind.APIVersion, Kind: kind.Kind, Namespace: &in.Owner.Namespace,
-			Match: &fnv1.ResourceSelector_MatchLabels{MatchLabels: &fnv1.MatchLabels{Labels: labels(in, "")}},
-		}
+		all[requiredOwnVMs+name] = selectByLabels(kind.APIVersion, kind.Kind, namespace, labels(in, ""))
 	}
-
 	for _, vm := range in.VMs {
 		if vm.Phase == planner.Retiring {
-			all[requiredOneMachine+vm.Name] = &fnv1.ResourceSelector{
-				ApiVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosMachineKind, Namespace: &in.Owner.Namespace,
-				Match: &fnv1.ResourceSelector_MatchName{MatchName: machineName(in, vm.Name)},
-			}
+			all[requiredOneMachine+vm.Name] = selectByName(version, v1alpha1.TalosMachineKind, namespace, machineName(in, vm.Name))
 		}
 	}
 }

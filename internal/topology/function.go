@@ -116,25 +116,26 @@ func mergeDesired(in *Input, before *fnv1.State, objects map[string]*fnv1.Resour
 // requirements requests every TalosMachine with the label of the topology, which includes dropped machines until they are deleted. It
 // also requests the claim, the remaining objects of an earlier topology with the same name, and the inventories and classes in the spec.
 func requirements(in *Input, p Plan) *fnv1.Requirements {
+	version, own := v1alpha1.SchemeGroupVersion.String(), map[string]string{topology.LabelTopology: in.Owner.Base()}
 	all := map[string]*fnv1.ResourceSelector{
-		requiredCluster: {
-			ApiVersion: v1alpha1.SchemeGroupVersion.String(),
-			Kind:       v1alpha1.TalosClusterKind,
-			Namespace:  &in.Owner.Namespace,
-			Match:      &fnv1.ResourceSelector_MatchName{MatchName: in.Owner.Base()},
-		},
-		requiredMachines: {
-			ApiVersion: v1alpha1.SchemeGroupVersion.String(),
-			Kind:       v1alpha1.TalosMachineKind,
-			Namespace:  &in.Owner.Namespace,
-			Match: &fnv1.ResourceSelector_MatchLabels{
-				MatchLabels: &fnv1.MatchLabels{Labels: map[string]string{topology.LabelTopology: in.Owner.Base()}},
-			},
-		},
+		requiredCluster:  selectByName(version, v1alpha1.TalosClusterKind, &in.Owner.Namespace, in.Owner.Base()),
+		requiredMachines: selectByLabels(version, v1alpha1.TalosMachineKind, &in.Owner.Namespace, own),
 	}
 	requireClaim(in, all)
 	requireInventories(in, all)
 	requireClasses(in, all)
 	requireReservations(in, p, all)
 	return &fnv1.Requirements{Resources: all}
+}
+
+// selectByName selects one object. A nil namespace selects a cluster-scoped object.
+func selectByName(apiVersion, kind string, namespace *string, name string) *fnv1.ResourceSelector {
+	match := &fnv1.ResourceSelector_MatchName{MatchName: name}
+	return &fnv1.ResourceSelector{ApiVersion: apiVersion, Kind: kind, Namespace: namespace, Match: match}
+}
+
+// selectByLabels selects the objects with the labels. A nil namespace selects all namespaces.
+func selectByLabels(apiVersion, kind string, namespace *string, labels map[string]string) *fnv1.ResourceSelector {
+	match := &fnv1.ResourceSelector_MatchLabels{MatchLabels: &fnv1.MatchLabels{Labels: labels}}
+	return &fnv1.ResourceSelector{ApiVersion: apiVersion, Kind: kind, Namespace: namespace, Match: match}
 }

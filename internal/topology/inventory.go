@@ -14,12 +14,8 @@ const prefixInventory = "inventory-"
 func requireInventories(in *Input, all map[string]*fnv1.ResourceSelector) {
 	for _, p := range in.Spec.Pools {
 		if roster.UsesInventory(p) {
-			all[prefixInventory+p.From.Inventory] = &fnv1.ResourceSelector{
-				ApiVersion: v1alpha1.SchemeGroupVersion.String(),
-				Kind:       v1alpha1.TalosInventoryKind,
-				Namespace:  &in.Owner.Namespace,
-				Match:      &fnv1.ResourceSelector_MatchName{MatchName: p.From.Inventory},
-			}
+			name := p.From.Inventory
+			all[prefixInventory+name] = selectByName(v1alpha1.SchemeGroupVersion.String(), v1alpha1.TalosInventoryKind, &in.Owner.Namespace, name)
 		}
 	}
 }

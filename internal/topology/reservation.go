@@ -26,13 +26,13 @@ func requireReservations(in *Input, p Plan, all map[string]*fnv1.ResourceSelecto
 	if !in.HasRanges {
 		return
 	}
-	match := &fnv1.ResourceSelector_MatchLabels{MatchLabels: &fnv1.MatchLabels{Labels: map[string]string{topology.LabelReservation: "true"}}}
-	all[requiredReservations] = &fnv1.ResourceSelector{ApiVersion: "v1", Kind: "ConfigMap", Match: match}
+	reserved := map[string]string{topology.LabelReservation: "true"}
+	all[requiredReservations] = selectByLabels("v1", "ConfigMap", nil, reserved)
 	if len(p.Problems) == 0 && !slices.ContainsFunc(p.Instances, func(m *planner.Instance) bool { return m.New }) {
 		return
 	}
 	for class, kind := range in.VMKinds {
-		all[requiredAssigned+class] = &fnv1.ResourceSelector{ApiVersion: kind.APIVersion, Kind: kind.Kind, Match: match}
+		all[requiredAssigned+class] = selectByLabels(kind.APIVersion, kind.Kind, nil, reserved)
 	}
 }
 

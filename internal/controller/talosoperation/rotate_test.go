@@ -163,7 +163,7 @@ func TestRotationWaitsForEveryDisk(t *testing.T) {
 			w.must(w.API(m.Address, false).TryConfig(w.t.Context(), tried, time.Minute))
 		}},
 		"OriginalOnDisk": {want: "its disk has a configuration without", change: func(w *world, m *fakecluster.Machine, original []byte) {
-			_, err := w.API(m.Address, false).ApplyConfig(w.t.Context(), original, talos.Staged)
+			err := w.API(m.Address, false).ApplyConfig(w.t.Context(), original, talos.Staged)
 			w.must(err)
 		}},
 		"BootedWithOriginal": {want: "it runs a configuration without", change: func(_ *world, m *fakecluster.Machine, original []byte) {

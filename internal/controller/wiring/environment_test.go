@@ -164,7 +164,7 @@ func (e *environment) prepare(t *testing.T, a *connect.Access, m *simulator.Mach
 		if bootID, err = api.BootID(t.Context()); err != nil {
 			return err
 		}
-		_, err = api.ApplyConfig(t.Context(), running, talos.Staged)
+		err = api.ApplyConfig(t.Context(), running, talos.Staged)
 		return err
 	})
 	return running, bootID

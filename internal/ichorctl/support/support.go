@@ -4,6 +4,7 @@ package support
 
 import (
 	"archive/tar"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"errors"
@@ -176,8 +177,7 @@ func (b *Bundle) addObject(resource string, o unstructured.Unstructured) {
 
 // collectEvents adds the events of the collected objects, oldest first.
 func (b *Bundle) collectEvents(ctx context.Context, s Source) {
-	type event struct{ at, line string }
-	var all []event
+	var lines []string
 	for _, e := range b.list(ctx, s, corev1.SchemeGroupVersion.WithResource("events"), s.Namespace, "") {
 		get := func(at ...string) string {
 			text, _, _ := unstructured.NestedString(e.Object, at...)
@@ -186,20 +186,13 @@ func (b *Bundle) collectEvents(ctx context.Context, s Source) {
 		if !b.uids[get("involvedObject", "uid")] {
 			continue
 		}
-		at := get("lastTimestamp")
-		if at == "" {
-			at = get("eventTime")
-		}
+		at := cmp.Or(get("lastTimestamp"), get("eventTime"))
 		count, _, _ := unstructured.NestedInt64(e.Object, "count")
-		all = append(all, event{at, fmt.Sprintf("%s %s %s %s/%s x%d: %s\n", at, get("type"), get("reason"), get("involvedObject", "kind"),
-			get("involvedObject", "name"), max(count, 1), get("message"))})
+		lines = append(lines, fmt.Sprintf("%s %s %s %s/%s x%d: %s\n", at, get("type"), get("reason"), get("involvedObject", "kind"),
+			get("involvedObject", "name"), max(count, 1), get("message")))
 	}
-	slices.SortFunc(all, func(a, b event) int { return strings.Compare(a.at+a.line, b.at+b.line) })
-	var text strings.Builder
-	for _, e := range all {
-		text.WriteString(e.line)
-	}
-	b.Add("events.txt", text.String())
+	slices.Sort(lines)
+	b.Add("events.txt", strings.Join(lines, ""))
 }
 
 // collectPods adds the provider and function pods with their logs. It searches all namespaces, because these pods do not run in the

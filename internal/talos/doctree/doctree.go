@@ -75,25 +75,25 @@ func Find(all []Document, id string) map[string]any {
 	return all[i].Body
 }
 
+// ValueAt returns the value at a path of keys, or nil.
+func ValueAt(value any, path ...string) any {
+	for _, key := range path {
+		parent, _ := value.(map[string]any)
+		value = parent[key]
+	}
+	return value
+}
+
 // StringAt returns the string at a path of keys, or an empty string if there is none.
 func StringAt(body map[string]any, path ...string) string {
-	for _, key := range path[:len(path)-1] {
-		body, _ = body[key].(map[string]any)
-	}
-	s, _ := body[path[len(path)-1]].(string)
+	s, _ := ValueAt(body, path...).(string)
 	return s
 }
 
 // MapAt returns the map at a path, and reports whether it exists.
-func MapAt(body map[string]any, at ...string) (map[string]any, bool) {
-	for _, step := range at {
-		next, ok := body[step].(map[string]any)
-		if !ok {
-			return nil, false
-		}
-		body = next
-	}
-	return body, body != nil
+func MapAt(body map[string]any, path ...string) (map[string]any, bool) {
+	m, _ := ValueAt(body, path...).(map[string]any)
+	return m, m != nil
 }
 
 // Normalize converts all keys to strings and drops empty values, because Talos treats an empty map, an empty list and null as unset.

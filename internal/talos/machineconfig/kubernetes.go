@@ -2,13 +2,10 @@ package machineconfig
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 
-	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/container"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
@@ -118,11 +115,11 @@ func versionOf(image string) string {
 
 // keepNewerImages keeps each running Kubernetes image that is newer than the desired one, as after a manual upgrade. An older API server
 // may be unable to read the data that a newer one has written to etcd.
-func (in *Input) keepNewerImages(c coreconfig.Provider) (coreconfig.Provider, error) {
+func (in *Input) keepNewerImages(documents []config.Document) {
 	if in.Running == nil {
-		return c, nil
+		return
 	}
-	running, documents := in.Running.images, c.Clone().Documents()
+	running := in.Running.images
 	for i, image := range imageFields(documents) {
 		runs := versionOf(running[i])
 		back := runs == in.Given && runs != in.KubernetesVersion && compat.Minor(runs) == compat.Minor(in.KubernetesVersion)
@@ -130,11 +127,6 @@ func (in *Input) keepNewerImages(c coreconfig.Provider) (coreconfig.Provider, er
 			*image = running[i]
 		}
 	}
-	kept, err := container.New(documents...)
-	if err != nil {
-		return nil, fmt.Errorf("cannot render the configuration of %q: %w", in.Hostname, err)
-	}
-	return kept, nil
 }
 
 // imageFields returns pointers to the image fields of the components. An entry is nil if the documents have no field for that component.

@@ -2,11 +2,10 @@ package machineconfig
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
-	"github.com/siderolabs/talos/pkg/machinery/config/container"
+	"github.com/siderolabs/talos/pkg/machinery/config/config"
 
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/talos/doctree"
@@ -23,11 +22,11 @@ func isOfficialImage(component int, image string) bool {
 // retagPatchedImages gives the desired Kubernetes version to each image that a patch takes from another repository or in another flavor.
 // Such a patch selects a mirror. Any other patched image is a pin and stays unchanged: an official image, a digest, a custom tag, or a
 // version that is newer than the desired one.
-func (in *Input) retagPatchedImages(generated, patched coreconfig.Provider) (coreconfig.Provider, error) {
+func (in *Input) retagPatchedImages(generated coreconfig.Provider, documents []config.Document) {
 	if len(in.Patches) == 0 {
-		return patched, nil
+		return
 	}
-	defaults, documents := imageFields(generated.Documents()), patched.Clone().Documents()
+	defaults := imageFields(generated.Documents())
 	for i, image := range imageFields(documents) {
 		if image == nil || isOfficialImage(i, *image) {
 			continue
@@ -42,11 +41,6 @@ func (in *Input) retagPatchedImages(generated, patched coreconfig.Provider) (cor
 		}
 		*image = parts[1] + ":" + cmp.Or(version, in.KubernetesVersion) + parts[3]
 	}
-	retagged, err := container.New(documents...)
-	if err != nil {
-		return nil, fmt.Errorf("cannot render the configuration of %q: %w", in.Hostname, err)
-	}
-	return retagged, nil
 }
 
 // UnpinnedImages returns the paths of the Kubernetes images that are official or not set.

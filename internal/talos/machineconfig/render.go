@@ -42,11 +42,11 @@ func Render(in Input) ([]byte, error) {
 	if err := cmp.Or(in.checkFirewall(patched), in.checkEtcdArgs(patched)); err != nil {
 		return nil, err
 	}
-	if patched, err = in.retagPatchedImages(generated, patched); err != nil {
-		return nil, err
-	}
-	if patched, err = in.keepNewerImages(patched); err != nil {
-		return nil, err
+	documents := patched.Clone().Documents()
+	in.retagPatchedImages(generated, documents)
+	in.keepNewerImages(documents)
+	if patched, err = container.New(documents...); err != nil {
+		return nil, fmt.Errorf("cannot render the configuration of %q: %w", in.Hostname, err)
 	}
 	return encode(patched)
 }
@@ -95,7 +95,8 @@ func (in *Input) generate() (coreconfig.Provider, error) {
 	if len(in.Network.ServiceCIDRs) > 0 {
 		g.ServiceNet = in.Network.ServiceCIDRs
 	}
-	made, err := g.Config(in.machineType())
+	role, _ := machine.ParseType(in.Role) // Check has validated the role.
+	made, err := g.Config(role)
 	if err != nil {
 		return nil, fmt.Errorf("cannot render the configuration of %q: %w", in.Hostname, err)
 	}
@@ -103,13 +104,6 @@ func (in *Input) generate() (coreconfig.Provider, error) {
 		return nil, fmt.Errorf("cannot render the configuration of %q: %w", in.Hostname, err)
 	}
 	return in.complete(made)
-}
-
-func (in *Input) machineType() machine.Type {
-	if in.Role == RoleControlPlane {
-		return machine.TypeControlPlane
-	}
-	return machine.TypeWorker
 }
 
 // complete sets the fields for which the generator has no option.

@@ -72,7 +72,7 @@ func (s *Suite) restart(name string, m *machine, f func(*talos.Client, context.C
 
 func (s *Suite) apply(name string, m *machine, config []byte, mode talos.Mode) action {
 	return s.call(name, m, func(c *talos.Client, ctx context.Context) error {
-		_, err := c.ApplyConfig(ctx, config, mode)
+		err := c.ApplyConfig(ctx, config, mode)
 		m.configured = m.configured || err == nil
 		return err
 	})

@@ -147,9 +147,9 @@ func (a API) SetCheckpoint(_ context.Context, value string) error {
 func (API) Close() {}
 
 // ApplyConfig gives the machine a configuration.
-func (a API) ApplyConfig(_ context.Context, data []byte, mode talos.Mode) (talos.ApplyResult, error) {
+func (a API) ApplyConfig(_ context.Context, data []byte, mode talos.Mode) error {
 	m := a.m
-	return talos.ApplyResult{}, a.change(fmt.Sprintf("ApplyConfig(%d)", mode), func() {
+	return a.change(fmt.Sprintf("ApplyConfig(%d)", mode), func() {
 		if m.before != nil && bytes.Equal(data, m.before.Active) {
 			m.goBack()
 		}

@@ -3,6 +3,7 @@
 package roster
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -121,24 +122,13 @@ func parameters(pool topology.Settings, m topology.Machine, role v1alpha1.Machin
 		HostnameSource:         m.HostnameSource,
 		Installer:              pool.Installer.Merge(m.Installer),
 		Vars:                   mergeVars(pool.Vars, m.Vars),
-		Install:                firstSet(m.Install, pool.Install),
+		Install:                *cmp.Or(m.Install, pool.Install, &v1alpha1.MachineInstall{}),
 		Node:                   mergeNode(pool.Node, m.Node, m.Zone),
 		ConfigPatches:          slices.Concat(pool.ConfigPatches, m.ConfigPatches),
-		Drain:                  firstSet(m.Drain, pool.Drain),
-		Reset:                  firstSet(m.Reset, pool.Reset),
-		Unreachable:            firstSet(m.Unreachable, pool.Unreachable),
+		Drain:                  *cmp.Or(m.Drain, pool.Drain, &v1alpha1.MachineDrain{}),
+		Reset:                  *cmp.Or(m.Reset, pool.Reset, &v1alpha1.MachineReset{}),
+		Unreachable:            *cmp.Or(m.Unreachable, pool.Unreachable, &v1alpha1.MachineUnreachable{}),
 	}
-}
-
-// firstSet returns the first value that is not nil, or the zero value.
-func firstSet[T any](values ...*T) T {
-	for _, v := range values {
-		if v != nil {
-			return *v
-		}
-	}
-	var zero T
-	return zero
 }
 
 func mergeVars(pool, own map[string]string) map[string]string {

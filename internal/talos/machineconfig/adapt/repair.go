@@ -58,14 +58,14 @@ func replacements(in *machineconfig.Input, a Adaptation, at doctree.Path, base, 
 	var all []Adaptation
 	fixed := unpatchablePaths(in)
 	for ; len(at) > 1 && !slices.ContainsFunc(fixed, func(p doctree.Path) bool { return p.HasPrefix(at) }); at = at[:len(at)-1] {
-		value := valueAt(doctree.Find(want, at[0]), at[1:])
+		value := doctree.ValueAt(doctree.Find(want, at[0]), at[1:]...)
 		if m, ok := value.(map[string]any); ok {
 			value = doctree.Replacement(m)
 		}
 		identity := identityFields(doctree.Find(want, at[0]))
 		set := withValue(a[1], at, value, identity)
 		all = append(all, Adaptation{withValue(a[0], at, nil, identity), set})
-		if valueAt(doctree.Find(base, at[0]), at[1:]) != nil {
+		if doctree.ValueAt(doctree.Find(base, at[0]), at[1:]...) != nil {
 			all = append(all, Adaptation{withValue(a[0], at, map[string]any{"$patch": "delete"}, identity), set})
 		}
 	}
@@ -97,10 +97,4 @@ func cloneMaps(tree map[string]any) map[string]any {
 		out[key] = v
 	}
 	return out
-}
-
-// valueAt returns the value at a path of keys, or nil.
-func valueAt(body map[string]any, at doctree.Path) any {
-	parent, _ := doctree.MapAt(body, at[:len(at)-1]...)
-	return parent[at[len(at)-1]]
 }
