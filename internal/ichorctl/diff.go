@@ -191,10 +191,11 @@ func compareClusters(
 
 // readAffectedClusters reads the clusters that the files describe, and the clusters that use a ConfigMap or a class in the files.
 func (c *Call) readAffectedClusters(
-	ctx context.Context,
-	files *preview.Files,
-	only []string,
+	ctx context.Context, files *preview.Files, only []string,
 ) (map[client.ObjectKey]preview.ClusterObjects, error) {
+	if _, err := c.open(); err != nil {
+		return nil, err
+	}
 	described := preview.Clusters(files)
 	candidates, err := c.listClusterKeys(ctx, files.ConfigMapNamespaces())
 	if err != nil {
@@ -236,12 +237,8 @@ func (c *Call) readAffectedClusters(
 func (c *Call) listClusterKeys(ctx context.Context, namespaces []string) ([]client.ObjectKey, error) {
 	var keys []client.ObjectKey
 	for _, ns := range namespaces {
-		kube, err := c.open()
-		if err != nil {
-			return nil, err
-		}
 		l := &v1alpha1.TalosClusterList{}
-		if err := kube.List(ctx, l, client.InNamespace(ns)); kerrors.IsForbidden(err) {
+		if err := c.kube.List(ctx, l, client.InNamespace(ns)); kerrors.IsForbidden(err) {
 			fmt.Fprintf(c.Err, "warning: you may not list the TalosClusters in namespace %q, so its ConfigMaps may affect more clusters\n", ns)
 		} else if err != nil {
 			return nil, fmt.Errorf("cannot list the TalosClusters in namespace %q: %w", ns, err)
@@ -255,14 +252,10 @@ func (c *Call) listClusterKeys(ctx context.Context, namespaces []string) ([]clie
 
 // getConfigMaps reads ConfigMaps from the management cluster. It omits those that do not exist or that the user may not read.
 func (c *Call) getConfigMaps(ctx context.Context, namespace string, names []string) (preview.ConfigMaps, error) {
-	kube, err := c.open()
-	if err != nil {
-		return nil, err
-	}
 	all := preview.ConfigMaps{}
 	for _, name := range names {
 		cm := &corev1.ConfigMap{}
-		switch err := kube.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, cm); {
+		switch err := c.kube.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, cm); {
 		case err == nil:
 			all[name] = cm
 		case !kerrors.IsNotFound(err) && !kerrors.IsForbidden(err):
@@ -274,18 +267,14 @@ func (c *Call) getConfigMaps(ctx context.Context, namespace string, names []stri
 
 // getClusterObjects reads a TalosCluster and its TalosMachines from the management cluster. Objects that do not exist are omitted.
 func (c *Call) getClusterObjects(ctx context.Context, key client.ObjectKey) (preview.ClusterObjects, error) {
-	kube, err := c.open()
-	if err != nil {
-		return preview.ClusterObjects{}, err
-	}
 	d, is := preview.ClusterObjects{Machines: map[string]*v1alpha1.TalosMachine{}}, &v1alpha1.TalosCluster{}
-	if err := kube.Get(ctx, key, is); client.IgnoreNotFound(err) != nil {
+	if err := c.kube.Get(ctx, key, is); client.IgnoreNotFound(err) != nil {
 		return d, fmt.Errorf("cannot get TalosCluster %q: %w", key.Name, err)
 	} else if err == nil {
 		d.Cluster = is
 	}
 	l := &v1alpha1.TalosMachineList{}
-	if err := kube.List(ctx, l, client.InNamespace(key.Namespace)); err != nil {
+	if err := c.kube.List(ctx, l, client.InNamespace(key.Namespace)); err != nil {
 		return d, fmt.Errorf("cannot list the machines of cluster %q: %w", key.Name, err)
 	}
 	for i := range l.Items {

@@ -16,14 +16,10 @@ import (
 // readClassUsers returns the topologies that use any class, from the namespaces of the given clusters. If the files contain a class, it
 // reads all namespaces, or else the selected namespace if the user may not.
 func (c *Call) readClassUsers(ctx context.Context, files *preview.Files, described []client.ObjectKey) (view.Topologies, error) {
-	kube, err := c.open()
-	if err != nil {
-		return view.Topologies{}, err
-	}
 	var all view.Topologies
 	namespaces := map[string]bool{}
 	if files.HasClasses() {
-		if all = view.ReadTopologies(ctx, kube, ""); len(all.Unread) == 0 {
+		if all = view.ReadTopologies(ctx, c.kube, ""); len(all.Unread) == 0 {
 			return all, nil
 		}
 		fmt.Fprintln(c.Err, "warning: cannot list the topologies in all namespaces, so a TalosMachineClass may affect more clusters")
@@ -33,7 +29,7 @@ func (c *Call) readClassUsers(ctx context.Context, files *preview.Files, describ
 		namespaces[key.Namespace] = true
 	}
 	for ns := range namespaces {
-		all.Items = append(all.Items, view.ReadTopologies(ctx, kube, ns).Items...)
+		all.Items = append(all.Items, view.ReadTopologies(ctx, c.kube, ns).Items...)
 	}
 	return all, nil
 }

@@ -2,6 +2,7 @@ package ichorctl
 
 import (
 	"context"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/types"
 
@@ -16,12 +17,7 @@ func (c *Call) withLocalVolumes(
 	ctx context.Context, key types.NamespacedName, f facts.Cluster, machines ...facts.Machine,
 ) (_ facts.Cluster, unchecked string) {
 	const prefix = "Local PersistentVolumes were not checked: "
-	var withNode []facts.Machine
-	for _, m := range machines {
-		if m.Node.IsKnown() {
-			withNode = append(withNode, m)
-		}
-	}
+	withNode := slices.DeleteFunc(slices.Clone(machines), func(m facts.Machine) bool { return !m.Node.IsKnown() })
 	if len(withNode) == 0 {
 		return f, ""
 	}

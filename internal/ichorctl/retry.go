@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"github.com/spf13/cobra"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -37,12 +38,7 @@ func (c *Call) requestRetry(ctx context.Context, name string) error {
 		if err := checkRetry(o); err != nil {
 			return err
 		}
-		annotations := o.GetAnnotations()
-		if annotations == nil {
-			annotations = map[string]string{}
-		}
-		annotations[v1alpha1.AnnotationRetry] = c.Clock.Now().UTC().Format(time.RFC3339)
-		o.SetAnnotations(annotations)
+		meta.AddAnnotations(o, map[string]string{v1alpha1.AnnotationRetry: c.Clock.Now().UTC().Format(time.RFC3339)})
 		return nil
 	}); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package ichorctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,12 +63,7 @@ func (c *Call) planUpgrade(ctx context.Context, name string, to v1alpha1.Cluster
 	}
 	after := d.Cluster.DeepCopy()
 	versions := &after.Spec.ForProvider.Versions
-	if to.Talos != "" {
-		versions.Talos = to.Talos
-	}
-	if to.Kubernetes != "" {
-		versions.Kubernetes = to.Kubernetes
-	}
+	versions.Talos, versions.Kubernetes = cmp.Or(to.Talos, versions.Talos), cmp.Or(to.Kubernetes, versions.Kubernetes)
 	err = c.kube.Patch(ctx, after, client.MergeFrom(d.Cluster), client.DryRunAll)
 	if status := kerrors.APIStatus(nil); errors.As(err, &status) && (kerrors.IsInvalid(err) || isWebhookDenial(err)) {
 		return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanBlocked, Reason: "NotSupported", Message: formatError(err)}}, nil

@@ -331,7 +331,7 @@ func TestInvalidWritesAreNotSent(t *testing.T) {
 	m, c := running(t)
 	for name, err := range map[string]error{
 		"NoVolumes":  c.Reset(t.Context(), ResetOptions{}),
-		"NoConfig":   second(c.ApplyConfig(t.Context(), nil, Auto)),
+		"NoConfig":   c.ApplyConfig(t.Context(), nil, Auto),
 		"NoMode":     second(c.ApplyConfig(t.Context(), []byte("x"), 0)),
 		"NoSuchMode": second(c.ApplyConfig(t.Context(), []byte("x"), 9)),
 	} {

@@ -17,7 +17,6 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/removal"
 	"github.com/maesh/provider-ichor/internal/disruption"
-	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
@@ -78,7 +77,7 @@ func (f *finalizer) finalize(ctx context.Context, mg *v1alpha1.TalosMachine) err
 	if !mg.LeftAlone() {
 		return errors.New("the removal of the machine is not complete")
 	}
-	return f.orphan(ctx, mg, record, holder)
+	return f.orphan(ctx, mg, record)
 }
 
 // maxConfirmations limits the UIDs in AnnotationRemovedMachines. A topology removes one machine at a time, and reads them in between.
@@ -100,12 +99,8 @@ func (f *finalizer) confirmRemoval(ctx context.Context, mg *v1alpha1.TalosMachin
 }
 
 // orphan cancels any disruption in progress on a machine that is being orphaned, if the disruption is still reversible.
-func (f *finalizer) orphan(
-	ctx context.Context,
-	mg *v1alpha1.TalosMachine,
-	record *v1alpha1.RemovalRecord,
-	holder clusterlock.Holder,
-) error {
+func (f *finalizer) orphan(ctx context.Context, mg *v1alpha1.TalosMachine, record *v1alpha1.RemovalRecord) error {
+	holder := holderOf(mg, purposeRemoval)
 	lock, err := f.locks.HeldBy(ctx, clusterOf(mg), holder)
 	if err != nil {
 		return err

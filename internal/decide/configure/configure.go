@@ -238,10 +238,7 @@ func (h change) checkGuards() step.Decision {
 	if h.c.IsUpgrade() || h.c.Drain || h.c.isIrreversible() {
 		check = guard.Reboot
 	}
-	if refusal := check(h.Cluster, h.Machine.ID); refusal != nil {
-		return step.Refuse{Refusal: refusal}
-	}
-	return nil
+	return step.RefuseIf(check(h.Cluster, h.Machine.ID))
 }
 
 // takeSnapshot requests an etcd snapshot before the only etcd member is rebooted, and before an irreversible etcd or API server upgrade.

@@ -254,10 +254,7 @@ func (h machineRun) awaitHolds() step.Decision {
 }
 
 func (h machineRun) checkGuards() step.Decision {
-	if refusal := h.o.runGuards(h.Cluster, h.Machine.ID); refusal != nil {
-		return step.Refuse{Refusal: refusal}
-	}
-	return nil
+	return step.RefuseIf(h.o.runGuards(h.Cluster, h.Machine.ID))
 }
 
 func (h machineRun) recordBoot() step.Decision {

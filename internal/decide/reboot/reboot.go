@@ -93,10 +93,7 @@ func (r Reboot) WaitUntilStable() step.Decision {
 }
 
 func (r Reboot) checkGuards() step.Decision {
-	if refusal := guard.Reboot(r.Cluster, r.Machine.ID); refusal != nil {
-		return step.Refuse{Refusal: refusal}
-	}
-	return nil
+	return step.RefuseIf(guard.Reboot(r.Cluster, r.Machine.ID))
 }
 
 // uncordonForProvider reverts a cordon from when another Node could still run the provider.

@@ -39,10 +39,7 @@ func hasFailed(f facts.Cluster, m facts.Machine) bool {
 func wasReset(m facts.Machine) bool { return m.Record != nil && m.Record.Resets > 0 }
 
 func (r removal) checkWorkloads() step.Decision {
-	if refusal := CheckWorkloads(r.Cluster, r.Machine); refusal != nil {
-		return refuse(refusal)
-	}
-	return nil
+	return step.RefuseIf(CheckWorkloads(r.Cluster, r.Machine))
 }
 
 // keepLocalVolumes precedes the destruction of the disk. The wait for consent can last indefinitely, so the machine is kept out of etcd and

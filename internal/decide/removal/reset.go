@@ -13,10 +13,7 @@ func (r removal) checkVolumes() step.Decision {
 	if r.Live.Mode != facts.Configured || r.Busy() || r.hasGivenUp() {
 		return nil
 	}
-	if refusal := volume.CheckReset(r.Machine); refusal != nil {
-		return refuse(refusal)
-	}
-	return nil
+	return step.RefuseIf(volume.CheckReset(r.Machine))
 }
 
 // reset records and then sends the reset of a reachable, idle machine. The boot ID shows whether an earlier reset failed, and the Talos

@@ -171,6 +171,14 @@ const (
 	Lend
 )
 
+// RefuseIf returns the decision for a refusal, or nil if there is none.
+func RefuseIf(r *guard.Refusal) Decision {
+	if r == nil {
+		return nil
+	}
+	return Refuse{Refusal: r}
+}
+
 // First returns the first non-nil decision of the given steps, or nil. A step returns nil if the facts show that it is complete or
 // unnecessary.
 func First(steps ...func() Decision) Decision {

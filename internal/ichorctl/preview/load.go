@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -222,12 +223,8 @@ func (f *Files) errorIn(kind string, o client.Object, err error) error {
 func Clusters(files ...*Files) []types.NamespacedName {
 	var all []types.NamespacedName
 	for _, f := range files {
-		for key := range f.clusters {
-			all = append(all, key)
-		}
-		for key := range f.topologies {
-			all = append(all, key)
-		}
+		all = slices.AppendSeq(all, maps.Keys(f.clusters))
+		all = slices.AppendSeq(all, maps.Keys(f.topologies))
 		for _, m := range f.machines {
 			all = append(all, clusterOf(m))
 		}

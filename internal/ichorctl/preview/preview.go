@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -245,12 +246,7 @@ func machineNames(d ...ClusterObjects) []string {
 			roles[name] = m.Spec.ForProvider.Role
 		}
 	}
-	var all []string
-	for name := range roles {
-		all = append(all, name)
-	}
-	slices.SortFunc(all, func(a, b string) int { return cmp.Or(cmp.Compare(roles[a], roles[b]), cmp.Compare(a, b)) })
-	return all
+	return slices.SortedFunc(maps.Keys(roles), func(a, b string) int { return cmp.Or(cmp.Compare(roles[a], roles[b]), cmp.Compare(a, b)) })
 }
 
 // compareMachine compares two versions of one machine. The effect is empty if the machine would not change.
