@@ -131,6 +131,15 @@ type TargetFacts struct {
 	Blocked, TalosBlocked string
 }
 
+// TargetOf returns the target facts of a machine. Other sources than a survey never have them and permit no step, so they report no
+// problem: otherwise, nothing would request the survey.
+func (c Cluster) TargetOf(m Machine) TargetFacts {
+	if c.Source != Survey {
+		return TargetFacts{}
+	}
+	return m.AsTarget()
+}
+
 // AsTarget returns the target facts, or the values that allow the least if they are unknown.
 func (m Machine) AsTarget() TargetFacts {
 	t, known := m.Target.Get()

@@ -104,10 +104,7 @@ const preflight = "The upgrade of TalosCluster %[1]s is blocked by a preflight c
 
 // Closed returns the reason and the message of the first closed gate that stops the work. Both are empty if there is none.
 func Closed(f facts.Cluster, m facts.Machine, w Work) (reasons.Reason, string) {
-	s := state{RolloutPolicy: f.Rollout}
-	if f.Source == facts.Survey { // Other facts have no target, and allow no step.
-		s.TargetFacts = m.AsTarget()
-	}
+	s := state{f.Rollout, f.TargetOf(m)}
 	for _, g := range gates {
 		if cause := g.cause(s); cause != "" && g.stops&w != 0 {
 			return g.reason, fmt.Sprintf(g.message, f.Name, cause, m.Name)

@@ -156,8 +156,8 @@ func (r Reboot) waitForVoter() step.Decision {
 // waitForAPIServer waits until a control plane runs the desired static pods and its API server is available. The next control plane may
 // be disrupted after that.
 func (r Reboot) waitForAPIServer() step.Decision {
-	problem := r.Machine.AsTarget().StaticPodProblem
-	if r.Machine.AsTarget().APIPort == facts.PortRefused && r.WorkedBefore.Has(facts.APIPortPart) {
+	problem := r.Cluster.TargetOf(r.Machine).StaticPodProblem
+	if r.Cluster.TargetOf(r.Machine).APIPort == facts.PortRefused && r.WorkedBefore.Has(facts.APIPortPart) {
 		problem = cmp.Or(problem, "its API server no longer accepts connections")
 	}
 	if problem == "" {

@@ -16,7 +16,7 @@ func (r removal) waitForAPIServer() step.Decision {
 	switch {
 	case !isControlPlane || r.Machine.Record != nil || r.Cluster.Teardown:
 		return nil
-	case !r.Machine.AsTarget().MayHoldVirtualIP || r.Machine.Endpoint == facts.NotAnnounced:
+	case !r.Cluster.TargetOf(r.Machine).MayHoldVirtualIP || r.Machine.Endpoint == facts.NotAnnounced:
 		return r.waitForSecondServer()
 	}
 	return step.First(r.waitForSecondServer, r.waitForSecondAnnouncer, r.waitForNextHolder)

@@ -18,7 +18,7 @@ const (
 // moveVirtualIP precedes the etcd leave. The holder of a virtual IP is elected through its own etcd member, so it cannot resign after the
 // leave. The address would then be unavailable until the lease of the election expires, for up to a minute.
 func (r removal) moveVirtualIP() step.Decision {
-	if !r.Machine.AsTarget().MayHoldVirtualIP || r.Machine.Record == nil {
+	if !r.Cluster.TargetOf(r.Machine).MayHoldVirtualIP || r.Machine.Record == nil {
 		return nil
 	}
 	record := *r.Machine.Record
@@ -36,7 +36,7 @@ func (r removal) moveVirtualIP() step.Decision {
 
 // virtualIPNote returns a message suffix for a machine that leaves etcd although all attempts have failed.
 func (r removal) virtualIPNote() string {
-	if !r.Machine.AsTarget().MayHoldVirtualIP {
+	if !r.Cluster.TargetOf(r.Machine).MayHoldVirtualIP {
 		return ""
 	}
 	return ". The machine may still hold the virtual IP, which is then unavailable for up to a minute"
