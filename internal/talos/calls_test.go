@@ -332,8 +332,8 @@ func TestInvalidWritesAreNotSent(t *testing.T) {
 	for name, err := range map[string]error{
 		"NoVolumes":  c.Reset(t.Context(), ResetOptions{}),
 		"NoConfig":   c.ApplyConfig(t.Context(), nil, Auto),
-		"NoMode":     second(c.ApplyConfig(t.Context(), []byte("x"), 0)),
-		"NoSuchMode": second(c.ApplyConfig(t.Context(), []byte("x"), 9)),
+		"NoMode":     c.ApplyConfig(t.Context(), []byte("x"), 0),
+		"NoSuchMode": c.ApplyConfig(t.Context(), []byte("x"), 9),
 	} {
 		if ClassOf(err) != Rejected {
 			t.Errorf("%s: class: got %v, want %v", name, ClassOf(err), Rejected)

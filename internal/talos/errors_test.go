@@ -305,7 +305,7 @@ func TestNoSecretInErrors(t *testing.T) {
 	m.unary = func(context.Context, string, any) (any, error) {
 		return nil, status.Error(codes.InvalidArgument, "cannot use "+string(creds.Key)+strings.Repeat(" and so on", 1000))
 	}
-	_, err := pool(t, Options{}).Machine(m.address(), creds).ApplyConfig(t.Context(), []byte("x"), Auto)
+	err := pool(t, Options{}).Machine(m.address(), creds).ApplyConfig(t.Context(), []byte("x"), Auto)
 	if ClassOf(err) != Rejected {
 		t.Fatalf("class: got %v, want %v: %v", ClassOf(err), Rejected, err)
 	}
