@@ -117,7 +117,7 @@ test-with-deadlines:
 
 test-suites:
 	@$(TEST) -p $(TEST_PARALLEL) -skip $(SWEEPS) ./internal/test/misuse $(filter-out $(CONCURRENT) $(CPU_BOUND) $(LABS),$(PACKAGES))
-	@$(TEST) -run '^TestContract$$' ./internal/test/simulator
+	@$(TEST) -run '^Test(Contract|ManualInstallsOnlyReleaseFiles|EveryOperation)$$' $(addprefix ./internal/test/,simulator lab/e2e lab/crashsweep)
 
 test-race:
 	@$(TEST_RACE) -p $(TEST_PARALLEL) $(CONCURRENT)

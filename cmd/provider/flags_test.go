@@ -89,7 +89,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// TestShardOf: a replica has its clusters from its labels, its namespaces or its ring, and never from two of them.
+// TestShardOf checks that a replica selects its clusters by labels or by its ring, but never by both.
 func TestShardOf(t *testing.T) {
 	for name, tc := range map[string]struct {
 		flags   options

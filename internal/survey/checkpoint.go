@@ -37,7 +37,7 @@ func (s *Surveyor) withHold(ctx context.Context, name types.NamespacedName, f fa
 		f.Rollout.RestoreHold = strconv.FormatInt(at, 10)
 	}
 	if checkpoint.IsUnknown(f) {
-		f.Rollout.CheckpointUnknown = "no control plane has returned its checkpoint"
+		f.Rollout.CheckpointUnknown = "too few control planes have returned their checkpoint"
 	}
 	return f, nil
 }

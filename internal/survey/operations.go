@@ -58,7 +58,7 @@ func Operations(
 	for _, o := range all {
 		found = append(found, facts.Operation{
 			Name: o.GetName(), Kind: string(o.Spec.Kind), Phase: string(cmp.Or(o.Status.Phase, v1alpha1.OperationPending)),
-			Deferred: o.Status.Deferred, InProgress: o.inProgress(), Rotating: o.record.Replaces != "",
+			Deferred: o.Status.Deferred, InProgress: o.inProgress(), Rotating: o.record.Replaces != "", Generation: o.GetGeneration(),
 		})
 	}
 	return found, nil

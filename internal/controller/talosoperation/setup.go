@@ -42,6 +42,17 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		Named(name).
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosOperation{}, o.ForControllerRuntime())).
 		For(&v1alpha1.TalosOperation{}, builder.WithPredicates(resource.DesiredStateChanged())).
+		// The checkpoint of a cluster covers its operations, and an idle cluster would not record them for half an hour.
+		Watches(
+			&v1alpha1.TalosOperation{},
+			handler.EnqueueRequestsFromMapFunc(func(_ context.Context, of client.Object) []reconcile.Request {
+				if op, ok := of.(*v1alpha1.TalosOperation); ok && op.Spec.Kind.Disturbs() {
+					d.Idle.Wake(clusterOf(op))
+				}
+				return nil
+			}),
+			builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.SkipInitialList()),
+		).
 		Watches(
 			&v1alpha1.TalosMachine{},
 			handler.EnqueueRequestsFromMapFunc(r.operationsForMachine),

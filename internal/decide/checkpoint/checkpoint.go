@@ -60,10 +60,11 @@ func Unaccepted(f facts.Cluster) int64 {
 	return 0
 }
 
-// IsUnknown reports whether a cluster has checkpoints, and no control plane has returned one.
+// IsUnknown reports whether a cluster has checkpoints, and fewer than half of its members have returned one. Those may have missed a write.
 func IsUnknown(f facts.Cluster) bool {
 	_, known := read(f)
-	return f.Checkpoint.At > 0 && known == 0
+	members := slices.DeleteFunc(f.APIServers(), func(m facts.Machine) bool { return m.Joined == "" })
+	return f.Checkpoint.At > 0 && 2*known < max(len(members), 1)
 }
 
 // Next returns the checkpoint that the TalosCluster should record. If that is the recorded one, it also returns the control planes that
@@ -91,10 +92,10 @@ func digest(f facts.Cluster, operations []facts.Operation) string {
 	h, kept := sha256.New(), map[string]bool{}
 	for _, m := range f.Machines {
 		kept[m.Config.Kept] = true
-		h.Write(fmt.Appendln(nil, m.ID, m.Generation, m.Deleting, m.AllowDelete, m.Rejoin))
+		h.Write(fmt.Appendln(nil, m.ID, m.Generation, m.Deleting, m.AllowDelete, m.Rejoin, m.Holds, m.Restrictions))
 	}
 	for _, o := range operations {
-		h.Write(fmt.Appendln(nil, o.Name))
+		h.Write(fmt.Appendln(nil, o.Name, o.Generation))
 	}
 	h.Write(fmt.Appendln(nil, f.Generation, slices.Sorted(maps.Keys(kept))))
 	return fmt.Sprintf("%.8x", h.Sum(nil))

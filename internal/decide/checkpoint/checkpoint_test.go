@@ -33,7 +33,9 @@ func TestNext(t *testing.T) {
 		"Accepted":       {5, []int64{6}, func(f *facts.Cluster) { f.AcceptedCheckpoint = 6 }, "0 100 0 false"},
 		"AcceptedBefore": {5, []int64{7}, func(f *facts.Cluster) { f.AcceptedCheckpoint = 6 }, "7 5 0 false"},
 		"Imported":       {0, []int64{6}, func(f *facts.Cluster) { f.Checkpoint.Inputs = "" }, "0 6 0 false"},
-		"Minority":       {5, []int64{5, unreachable, unreachable}, changed, "0 5 0 false"},
+		"Minority":       {5, []int64{5, unreachable, unreachable}, changed, "0 5 0 true"},
+		"Half":           {5, []int64{5, unreachable}, nil, "0 5 0 false"},
+		"Held":           {5, []int64{5}, func(f *facts.Cluster) { f.Machines[0].Holds = []facts.Hold{{Owner: "a"}} }, "0 100 0 false"},
 		"NoResponse":     {5, []int64{unreachable}, nil, "0 5 0 true"},
 		"Paused":         {5, []int64{0}, func(f *facts.Cluster) { f.Machines[0].Restrictions.Paused = true }, "0 5 0 false"},
 		"NewDisks":       {5, []int64{0}, func(f *facts.Cluster) { f.SelfManaged = true }, "5 5 0 false"},
@@ -42,7 +44,7 @@ func TestNext(t *testing.T) {
 		for i, at := range tc.machines {
 			id := fmt.Sprint("cp-", i)
 			m := facts.Machine{ID: facts.MachineID(id), Role: facts.ControlPlane, Declared: facts.Declared{UUID: id, Approved: true}}
-			if at != unreachable {
+			if m.Joined = id; at != unreachable {
 				m.Live = facts.Of(facts.Live{Mode: facts.Configured, UUID: id, Checkpoint: facts.Of(cmp.Or(values[at], Value(f, at)))})
 			}
 			f.Machines = append(f.Machines, m)

@@ -15,6 +15,8 @@ type Disruption struct {
 type Operation struct {
 	// Name, Kind and Phase are copied from the TalosOperation.
 	Name, Kind, Phase string
+	// Generation is that of the TalosOperation.
+	Generation int64
 	// Deferred is true if the operation is only waiting for an odd control plane count. A deferred operation holds no lock.
 	Deferred bool
 	// InProgress names the machines that the operation has started and not finished.

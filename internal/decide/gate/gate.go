@@ -27,6 +27,8 @@ const (
 	Disruption
 	// DisruptionInService is a Disruption of a working machine.
 	DisruptionInService
+	// Wipe is any step of a removal or a reset before its point of no return.
+	Wipe
 	// Recovery is the start of a rollback, an etcd restore or a CA rotation.
 	Recovery
 	// Step is any step of any workflow, even after its point of no return.
@@ -91,10 +93,10 @@ var gates = []gate{
 			"automatically when the check passes. To proceed without it, remove the check",
 	},
 	{
-		stops:   ChangeInService | DisruptionInService,
+		stops:   ChangeInService | DisruptionInService | Wipe,
 		reason:  reasons.CheckUnmet,
 		cause:   func(p state) string { return p.CheckpointUnknown },
-		message: "The resources of TalosCluster %[1]s may be outdated: %[2]s. Resumes automatically when a control plane is reachable",
+		message: "The resources of TalosCluster %[1]s may be outdated: %[2]s. Resumes automatically when the control planes are reachable",
 	},
 	{stops: VersionChange, reason: reasons.CheckUnmet, cause: func(p state) string { return p.Blocked }, message: preflight},
 	{stops: TalosUpgrade, reason: reasons.CheckUnmet, cause: func(p state) string { return p.TalosBlocked }, message: preflight},

@@ -176,7 +176,7 @@ func (h machineRun) next() step.Decision {
 			h.recordBoot,
 		)
 	case h.startBootID == boot:
-		return step.First(h.WaitUntilStable, h.undoIfStopped, h.checkGuards, h.awaitTalosVersion, h.Start)
+		return step.First(h.WaitUntilStable, h.undoIfStopped, h.checkGuards, h.awaitTalosVersion, h.awaitWipeGate, h.Start)
 	}
 	return step.First(h.Finish, h.awaitTalosVersion)
 }
@@ -189,6 +189,14 @@ func (h machineRun) awaitTalosVersion() step.Decision {
 			"persists, check the machine's console", h.Machine.Name, talos.Why())
 	}
 	return nil
+}
+
+// awaitWipeGate stops a reset whose request may be outdated, even if it has started.
+func (h machineRun) awaitWipeGate() step.Decision {
+	if h.o.Down != step.Reset {
+		return nil
+	}
+	return h.WaitAtGate(gate.Wipe)
 }
 
 // skipRolledBack skips a machine that already runs the target version of a rollback.

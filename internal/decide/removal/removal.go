@@ -12,6 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/deleteguard"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/gate"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
@@ -209,12 +210,17 @@ func (r removal) waitIfPaused() step.Decision {
 }
 
 // waitForChecks prevents the removal of a running machine from starting while a rollout check fails. The drain itself may make a check
-// fail, so a removal that has started continues.
+// fail, so a removal that has started only waits if its request may be outdated.
 func (r removal) waitForChecks() step.Decision {
-	if node, _ := r.Machine.Node.Get(); node.OwnCordon || r.Machine.Record != nil || r.isInMaintenance() || r.isUntouched() {
+	if r.isInMaintenance() || r.isUntouched() {
 		return nil
 	}
-	return r.WaitForChecks()
+	if node, _ := r.Machine.Node.Get(); !node.OwnCordon && r.Machine.Record == nil {
+		if d := r.WaitForChecks(); d != nil {
+			return d
+		}
+	}
+	return r.WaitAtGate(gate.Wipe)
 }
 
 // checkGuards returns a refusal or a wait if the removal must not start or continue.

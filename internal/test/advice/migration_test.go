@@ -108,7 +108,10 @@ func restoreAfter(before, later func(*world)) func(*world) {
 		}
 		w.topology.Spec, w.Writes = *topology, nil
 		w.restart()
-		if w.expectUntouched("w-1"); slices.ContainsFunc(w.Writes, func(write string) bool { return strings.HasPrefix(write, "w-1: ") }) {
+		isCall := func(write string) bool {
+			return strings.HasPrefix(write, "w-1: ") || strings.HasPrefix(write, "cp-1: ")
+		}
+		if w.expectUntouched("w-1"); slices.ContainsFunc(w.Writes, isCall) {
 			w.t.Errorf("a machine has received a call: %q", w.Writes)
 		}
 	}
@@ -176,7 +179,7 @@ var outdatedStories = []story{
 			w.topology.Spec.Pools[0].ConfigPatches = []v1alpha1.ConfigPatch{{Inline: "machine: {env: {A: new}}"}}
 		},
 		ways: []follow{
-			{words: "Resumes automatically when a control plane is reachable", do: func(w *world, _ string) { w.box("cp-1").Denies = "" }},
+			{words: "Resumes automatically when the control planes are reachable", do: func(w *world, _ string) { w.box("cp-1").Denies = "" }},
 		},
 	},
 }

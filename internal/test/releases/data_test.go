@@ -26,6 +26,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/migrate"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/topology"
@@ -36,7 +37,7 @@ func TestStoredData(t *testing.T) {
 	for _, dir := range glob(t, "testdata", "stored/*") {
 		for pattern, check := range map[string]func(*testing.T, string){
 			"object-*": checkObject, "record-*": checkRecord, "lease-*": checkLease, "pki.json": checkPKI, "snapshots.json": checkSnapshots,
-			"pins.json": checkHardwarePins, "vms.json": checkVMRecords,
+			"pins.json": checkHardwarePins, "vms.json": checkVMRecords, "object-TalosCluster.json": checkMigration,
 		} {
 			files, _ := filepath.Glob(filepath.Join(dir, pattern))
 			for _, file := range files {
@@ -65,15 +66,34 @@ func checkSame(t *testing.T, name string, stored, rewritten []byte) {
 
 // checkObject reads and writes an object in which every field is set.
 func checkObject(t *testing.T, file string) {
-	scheme := runtime.NewScheme()
-	must(t, v1alpha1.AddToScheme(scheme))
 	kind := decode[metav1.TypeMeta](t, file)
-	o, err := scheme.New(kind.GroupVersionKind())
+	o, err := newScheme(t).New(kind.GroupVersionKind())
 	must(t, err)
 	must(t, json.Unmarshal(readFile(t, file), o))
 	rewritten, err := json.Marshal(o)
 	must(t, err)
 	checkSame(t, kind.Kind, readFile(t, file), rewritten)
+}
+
+// checkMigration migrates a cluster and a machine in which every field is set.
+func checkMigration(t *testing.T, file string) {
+	c, m := decode[v1alpha1.TalosCluster](t, file), decode[v1alpha1.TalosMachine](t, filepath.Dir(file), "object-TalosMachine.json")
+	c.Name, m.Name = m.ClusterName(), "w-1"
+	kube := fake.NewClientBuilder().WithScheme(newScheme(t)).WithObjects(c, m).Build()
+	migrated, machine := c.DeepCopy(), m.DeepCopy()
+	must(t, migrate.Migrator{Kube: kube, Uncached: kube, Clock: clock.RealClock{}}.Run(t.Context(), migrated))
+	must(t, kube.Get(t.Context(), client.ObjectKeyFromObject(m), machine))
+	diff := cmp.Diff([]any{c.Spec, c.Status, m.Spec, m.Status}, []any{migrated.Spec, migrated.Status, machine.Spec, machine.Status})
+	if stamp := migrated.Annotations[v1alpha1.AnnotationFormat]; diff != "" || stamp != migrate.Format {
+		t.Errorf("got the format %q; -stored, +migrated:\n%s", stamp, diff)
+	}
+}
+
+func newScheme(t *testing.T) *runtime.Scheme {
+	t.Helper()
+	scheme := runtime.NewScheme()
+	must(t, errors.Join(v1alpha1.AddToScheme(scheme), corev1.AddToScheme(scheme)))
+	return scheme
 }
 
 // checkRecord reads and writes a record in an annotation.
