@@ -35,7 +35,9 @@ webhooks:
       - {apiGroups: [ichor.maesh.dev], apiVersions: [v1alpha1], operations: [CREATE, UPDATE], resources: [talosmachines], scope: Namespaced}
     matchConditions: # Skip the frequent annotation updates by Crossplane and the provider.
       - name: declares-something-else
-        expression: oldObject == null || object.spec.forProvider != oldObject.spec.forProvider
+        expression: >-
+          oldObject == null || object.spec.forProvider != oldObject.spec.forProvider ||
+          [object, oldObject].exists_one(o, o.metadata.?annotations[?'ichor.maesh.dev/prepare-removal'].hasValue())
   - name: write.talosclusters.ichor.maesh.dev
     admissionReviewVersions: [v1]
     sideEffects: None

@@ -79,8 +79,12 @@ const (
 	AwaitingApproval = "AwaitingApproval"
 	// AwaitingCluster means that the machine's TalosCluster or its PKI does not exist yet, or that the cluster is still starting.
 	AwaitingCluster = "AwaitingCluster"
-	// RemovalResumed means that the TalosMachine was restored from a backup during its removal, and that the removal continues.
+	// PreparingRemoval means that the removal of the machine has started, or is being canceled. The Removal condition shows the step.
+	PreparingRemoval = "PreparingRemoval"
+	// RemovalResumed means that the TalosMachine was restored from a backup after the point of no return, so its removal continues.
 	RemovalResumed = "RemovalResumed"
+	// ReturnedUnwiped means that the machine was removed without a wipe, and still has its old data. Remove it again to wipe it.
+	ReturnedUnwiped = "ReturnedUnwiped"
 	// Booting means that the machine is installing Talos, booting or joining. No action is needed. It is also a reason of Reachable.
 	Booting = "Booting"
 	// InstallStalled means that an installation phase is overdue, or that the installation restarts repeatedly. The message names the phase

@@ -49,6 +49,8 @@ const (
 	WaitingForVolumes = "WaitingForVolumes"
 	// Held means that a hold annotation blocks the removal. The message gives the owner and the reason of the hold.
 	Held = "Held"
+	// Prepared means that only irreversible steps remain. They start when the TalosMachine is deleted, which a topology does automatically.
+	Prepared = "Prepared"
 	// WaitingForCapacity means that other long-running calls use the capacity of the namespace or of the provider.
 	WaitingForCapacity = "WaitingForCapacity"
 	// WaitingForAbsence means that the etcd member was removed, but a voter still lists it.

@@ -6,6 +6,10 @@ const (
 	// deletion is intended and is not an accidental GitOps prune. It never overrides the quorum guards.
 	AnnotationAllowDelete = Group + "/allow-delete"
 
+	// AnnotationPrepareRemoval on a TalosMachine runs the steps of its removal that can be undone, if it is "true" and the deletion is
+	// allowed. Without the annotation, the provider undoes them. A topology writes it, and deletes the TalosMachine once it is prepared.
+	AnnotationPrepareRemoval = Group + "/prepare-removal"
+
 	// AnnotationAcceptUnwipedDisk on a TalosMachine acknowledges that the disk was not wiped, so that the object can be deleted without a
 	// verified reset. Set it to the SMBIOS UUID of the machine.
 	AnnotationAcceptUnwipedDisk = Group + "/accept-unwiped-disk"
@@ -39,6 +43,10 @@ const (
 	// AnnotationRemovedNodes on a TalosCluster lists the Nodes of the last removed machines as `<name>=<time>`, separated by commas. The
 	// provider writes it, and a restore deletes those Nodes again.
 	AnnotationRemovedNodes = Group + "/removed-nodes"
+
+	// AnnotationUnwipedMachines on a TalosCluster lists the UUIDs of the last machines that were removed without a verified wipe, separated
+	// by commas. The provider writes it, and does not manage such a machine again before it was in maintenance mode.
+	AnnotationUnwipedMachines = Group + "/unwiped-machines"
 
 	// AnnotationOperationRecord on a TalosOperation records its progress, as an OperationRecord in JSON. The provider writes it. An
 	// operation that is restored from a backup without this annotation starts again.

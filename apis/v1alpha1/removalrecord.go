@@ -21,7 +21,7 @@ type RemovalRecord struct {
 	// Resets is the number of resets that were started. Repeated requests in the same boot count as one reset.
 	Resets int `json:"resets,omitempty"`
 	// KeptOut is true if the provider has stopped resetting the machine because it still had its configuration after each reset, or if local
-	// volumes delay its first reset. The machine is kept out of etcd instead, and does not count as a control plane node.
+	// volumes or an outage delay its first reset. The machine is kept out of etcd instead, and does not count as a control plane node.
 	KeptOut bool `json:"keptOut,omitempty"`
 	// VirtualIPMoves is the number of attempts to move a virtual IP to another control plane node.
 	VirtualIPMoves int `json:"virtualIPMoves,omitempty"`

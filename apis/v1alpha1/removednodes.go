@@ -12,20 +12,16 @@ import (
 // maxRemovedNodes limits the entries of AnnotationRemovedNodes.
 const maxRemovedNodes = 256
 
-func (c *TalosCluster) removedNodes() []string {
-	return strings.FieldsFunc(c.GetAnnotations()[AnnotationRemovedNodes], func(r rune) bool { return r == ',' })
-}
-
 // AddRemovedNode records the Node of a machine whose removal was requested at a time, in the annotations of the in-memory object.
 func (c *TalosCluster) AddRemovedNode(name string, at time.Time) {
-	all := slices.DeleteFunc(c.removedNodes(), func(entry string) bool { return strings.HasPrefix(entry, name+"=") })
+	all := slices.DeleteFunc(c.listIn(AnnotationRemovedNodes), func(entry string) bool { return strings.HasPrefix(entry, name+"=") })
 	all = append(all[max(len(all)+1-maxRemovedNodes, 0):], name+"="+at.UTC().Format(time.RFC3339))
 	meta.AddAnnotations(c, map[string]string{AnnotationRemovedNodes: strings.Join(all, ",")})
 }
 
 // HasRemovedNode reports whether a Node has the name of a removed machine, and was created before that removal.
 func (c *TalosCluster) HasRemovedNode(node metav1.Object) bool {
-	return slices.ContainsFunc(c.removedNodes(), func(entry string) bool {
+	return slices.ContainsFunc(c.listIn(AnnotationRemovedNodes), func(entry string) bool {
 		text, hasName := strings.CutPrefix(entry, node.GetName()+"=")
 		if !hasName {
 			return false

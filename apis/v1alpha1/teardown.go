@@ -20,6 +20,25 @@ func (c *TalosCluster) MayDelete() bool { return allowsDelete(c.GetManagementPol
 // its cluster is torn down.
 func (m *TalosMachine) LeftAlone() bool { return !allowsDelete(m.GetManagementPolicies()) }
 
+// CanPrepareRemoval reports whether the machine has a removal that can start before the deletion of its object.
+func (m *TalosMachine) CanPrepareRemoval() bool {
+	p := m.GetManagementPolicies() // The API server defaults missing policies to all actions.
+	return m.Spec.ForProvider.Approved && (p == nil || slices.Contains(p, xpv2.ManagementActionAll) ||
+		(allowsDelete(p) && slices.Contains(p, xpv2.ManagementActionUpdate)))
+}
+
+// IsPreparingRemoval reports whether AnnotationPrepareRemoval has an effect.
+func (m *TalosMachine) IsPreparingRemoval() bool {
+	notes := m.GetAnnotations()
+	return notes[AnnotationPrepareRemoval] == "true" && notes[AnnotationAllowDelete] == "true" && m.GetDeletionTimestamp() == nil &&
+		m.CanPrepareRemoval()
+}
+
+// IsLeaving reports whether the object is being deleted, or the removal of its machine is being prepared.
+func (m *TalosMachine) IsLeaving() bool {
+	return m.GetDeletionTimestamp() != nil || m.IsPreparingRemoval()
+}
+
 // allowsDelete reports whether the policies include deletion. In Crossplane, an empty list pauses the resource.
 func allowsDelete(p xpv2.ManagementPolicies) bool {
 	return slices.Contains(p, xpv2.ManagementActionAll) || slices.Contains(p, xpv2.ManagementActionDelete)

@@ -36,7 +36,7 @@ data:
     local waits = {
       AwaitingMachines = true, AwaitingOtherMachines = true, AwaitingWorkers = true, CheckUnmet = true,
       ClusterTransitioning = true, DrainBlocked = true, Held = true, MachineBusy = true, MoveVirtualIP = true,
-      OutcomeUnknown = true, RolloutPaused = true, WaitingForAbsence = true, WaitingForAPIServer = true,
+      OutcomeUnknown = true, Prepared = true, RolloutPaused = true, WaitingForAbsence = true, WaitingForAPIServer = true,
       WaitingForCapacity = true, WaitingForLock = true, WaitingForReset = true, WaitingForVolumes = true,
     }
     -- During a teardown, machines report a removal although their TalosMachines are not being deleted.
@@ -69,7 +69,7 @@ data:
       return health("Degraded", "Reachable")
     end
     if because("Ready", {
-      DiskLost = true, EtcdAlarm = true, EtcdSplit = true, InstallStalled = true, PKIMissing = true, QuorumLost = true,
+      DiskLost = true, EtcdAlarm = true, EtcdSplit = true, InstallStalled = true, ReturnedUnwiped = true, PKIMissing = true, QuorumLost = true,
     }) then
       return health("Degraded", "Ready")
     end

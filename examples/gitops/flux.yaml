@@ -55,11 +55,11 @@ spec:
       failed: >-
         status.conditions.exists(c, c.status == 'False' && (
           (c.type == 'Reachable' && c.reason in ['ClockSkew', 'DuplicateUUID', 'FingerprintMismatch', 'ForeignCluster', 'IdentityMismatch']) ||
-          (c.type == 'Ready' && c.reason in ['DiskLost', 'InstallStalled']) ||
+          (c.type == 'Ready' && c.reason in ['DiskLost', 'InstallStalled', 'ReturnedUnwiped']) ||
           (c.type == 'ConfigApplied' && c.reason in ['ConfigRejected', 'KeyNotEnrolled', 'LastKeyFailed', 'MachineNotAllowed',
             'Reverted', 'RolledBack', 'RolloutStopped', 'VersionDiffers']) ||
           (c.type == 'Removal' && !(c.reason in ['AwaitingOtherMachines', 'AwaitingWorkers', 'CheckUnmet', 'ClusterTransitioning',
-            'DrainBlocked', 'Held', 'MachineBusy', 'MoveVirtualIP', 'OutcomeUnknown', 'RolloutPaused', 'WaitingForAbsence',
+            'DrainBlocked', 'Held', 'MachineBusy', 'MoveVirtualIP', 'OutcomeUnknown', 'Prepared', 'RolloutPaused', 'WaitingForAbsence',
             'WaitingForAPIServer', 'WaitingForCapacity', 'WaitingForLock', 'WaitingForReset', 'WaitingForVolumes']))))
       current: >-
         !has(metadata.deletionTimestamp) &&

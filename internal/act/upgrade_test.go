@@ -163,7 +163,10 @@ func TestUpgradeWithReboot(t *testing.T) {
 			sent:   []string{"UpgradeTalos " + image},
 		},
 		"Ambiguous": {
-			reason: "It may be on its way.", err: &talos.Error{Class: talos.Ambiguous, Err: errBoom}, want: told, sent: []string{"UpgradeTalos " + image},
+			reason: "It may be on its way.",
+			err:    &talos.Error{Class: talos.Ambiguous, Err: errBoom},
+			want:   told,
+			sent:   []string{"UpgradeTalos " + image},
 		},
 		"Rebooted": {reason: "It is decided anew what it needs.", boots: 1, want: told},
 	}

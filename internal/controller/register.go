@@ -125,7 +125,8 @@ func SetupWith(mgr ctrl.Manager, o Options, d wiring.Dependencies) error {
 	return nil
 }
 
-// SetupGated implements Crossplane's safe start: it adds each group of controllers when its kinds are activated, and passes errors to failed.
+// SetupGated implements Crossplane's safe start: it adds each group of controllers when its kinds are activated. It passes errors
+// to failed.
 func SetupGated(mgr ctrl.Manager, o Options, failed func(error)) error {
 	if err := customresourcesgate.Setup(mgr, controller.Options{Logger: o.Logger, Gate: o.Gate, MaxConcurrentReconciles: 1}); err != nil {
 		return fmt.Errorf("cannot watch the CRDs of the provider: %w", err)

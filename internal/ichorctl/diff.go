@@ -201,10 +201,7 @@ func (c *Call) readAffectedClusters(
 	if err != nil {
 		return nil, err
 	}
-	topologies, err := c.readClassUsers(ctx, files, described)
-	if err != nil {
-		return nil, err
-	}
+	topologies := c.readClassUsers(ctx, files, described)
 	for i := range topologies.Items {
 		if t := &topologies.Items[i]; files.HasClassFor(t.Spec) {
 			described = append(described, client.ObjectKey{Namespace: t.GetNamespace(), Name: t.GetName()})

@@ -15,12 +15,12 @@ import (
 
 // readClassUsers returns the topologies that use any class, from the namespaces of the given clusters. If the files contain a class, it
 // reads all namespaces, or else the selected namespace if the user may not.
-func (c *Call) readClassUsers(ctx context.Context, files *preview.Files, described []client.ObjectKey) (view.Topologies, error) {
+func (c *Call) readClassUsers(ctx context.Context, files *preview.Files, described []client.ObjectKey) view.Topologies {
 	var all view.Topologies
 	namespaces := map[string]bool{}
 	if files.HasClasses() {
 		if all = view.ReadTopologies(ctx, c.kube, ""); len(all.Unread) == 0 {
-			return all, nil
+			return all
 		}
 		fmt.Fprintln(c.Err, "warning: cannot list the topologies in all namespaces, so a TalosMachineClass may affect more clusters")
 		namespaces[files.Namespace] = true
@@ -31,7 +31,7 @@ func (c *Call) readClassUsers(ctx context.Context, files *preview.Files, describ
 	for ns := range namespaces {
 		all.Items = append(all.Items, view.ReadTopologies(ctx, c.kube, ns).Items...)
 	}
-	return all, nil
+	return all
 }
 
 // addClassObjects adds the stored topology of a cluster, its classes and its missing inventories. It omits a class that the user may

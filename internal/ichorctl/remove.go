@@ -60,7 +60,7 @@ func (c *Call) newRemoveCommand() *cobra.Command {
 }
 
 func (c *Call) removeMachine(ctx context.Context, m *v1alpha1.TalosMachine, confirm string) error {
-	if m.GetDeletionTimestamp() != nil {
+	if m.IsLeaving() {
 		fmt.Fprintf(c.Out, "%s is already being removed\n", displayName(m))
 		return nil
 	}

@@ -110,7 +110,7 @@ func (c *Call) snapshotStep(ctx context.Context, of *v1alpha1.TalosCluster) stri
 
 // followsUpgrade reports whether a machine takes part in an upgrade that starts now.
 func followsUpgrade(m *v1alpha1.TalosMachine) bool {
-	return m.GetCondition(xpv2.TypeReady).Status == corev1.ConditionTrue && !meta.IsPaused(m) && !meta.WasDeleted(m)
+	return m.GetCondition(xpv2.TypeReady).Status == corev1.ConditionTrue && !meta.IsPaused(m) && !m.IsLeaving()
 }
 
 func upgradeSteps(isTalos, syncsUserManifests bool) []string {

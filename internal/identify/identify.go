@@ -70,7 +70,7 @@ func Recipient(m *v1alpha1.TalosMachine) identity.Recipient {
 	removal, err := m.RemovalRecord()
 	return identity.Recipient{
 		Machine: approval.Machine{Name: m.GetName(), Cluster: m.ClusterName(), Role: string(p.Role), Identity: Of(p)},
-		UID:     string(m.GetUID()), IsApproved: p.Approved, IsDeleting: meta.WasDeleted(m), HasRemoval: err != nil || removal != nil,
+		UID:     string(m.GetUID()), IsApproved: p.Approved, IsDeleting: m.IsLeaving(), HasRemoval: err != nil || removal != nil,
 		Claimed: m.ClaimedUUID(),
 	}
 }

@@ -603,7 +603,9 @@ func TestWorkersIncludedInLargeClusterFacts(t *testing.T) {
 	s := NewWith(c, a, clocktesting.NewFakePassiveClock(start))
 	s.Cache().UseReader(Index(c, made{}))
 	for name, want := range map[string]struct{ machines, twins int }{"w-1": {largeCluster + 4, 0}, "given": {4, 1}} {
-		a.configured["addr-"+name] = &fakeMachine{State: kit.State{UUID: "uuid-" + name, BootID: "b", Version: "v1.13.9", Status: inStage("running")}}
+		a.configured["addr-"+name] = &fakeMachine{
+			State: kit.State{UUID: "uuid-" + name, BootID: "b", Version: "v1.13.9", Status: inStage("running")},
+		}
 		f, err := s.Cache().WithTarget(t.Context(), home, facts.MachineID("uid-"+name))
 		m, _ := f.Machine(facts.MachineID("uid-" + name))
 		if err != nil || len(f.Machines) != want.machines || len(m.SameMachine) != want.twins || !m.Live.IsKnown() {

@@ -50,7 +50,7 @@ func (o *objects) readFailedChanges() error {
 		return err
 	}
 	for _, m := range o.declared {
-		if m.GetDeletionTimestamp() == nil {
+		if !m.IsLeaving() {
 			continue
 		}
 		if err := add(UnrecordedFailure(o.cluster, m)); err != nil {

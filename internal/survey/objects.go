@@ -284,7 +284,7 @@ func SpecFacts(m *v1alpha1.TalosMachine) facts.Machine {
 func factsOf(m *v1alpha1.TalosMachine) (facts.Machine, error) {
 	f := facts.Machine{
 		LocalVolumes: facts.NotQueried[[]facts.LocalVolume](), Serving: facts.NotQueried[string](),
-		Declared: facts.Declared{Generation: m.GetGeneration(), Deleting: m.GetDeletionTimestamp() != nil},
+		Declared: facts.Declared{Generation: m.GetGeneration(), Deleting: m.IsLeaving(), Uncommitted: m.GetDeletionTimestamp() == nil},
 		Recorded: facts.Recorded{
 			Untouched: isUntouched(m), LastVersion: m.Status.AtProvider.TalosVersion, NonVoting: m.IsVoteless(),
 			Joined: joinedUUID(m), ClaimedUUID: m.ClaimedUUID(),

@@ -124,13 +124,29 @@ func TestObserveErrors(t *testing.T) {
 			&fakeAccess{configured: map[string]*fakeMachine{"addr-cp-1": refusing(talos.ClockSkew)}},
 			talos.ClockSkew,
 		},
-		"Nameless": {"It is blank and does not tell which machine it is.", &fakeAccess{blank: map[string]*fakeMachine{"addr-cp-1": {State: kit.State{Status: inStage("maintenance")}, fail: map[string]error{"System": failed(talos.Timeout)}}}}, talos.Timeout},
+		"Nameless": {
+			"It is blank and does not tell which machine it is.",
+			&fakeAccess{
+				blank: map[string]*fakeMachine{
+					"addr-cp-1": {State: kit.State{Status: inStage("maintenance")}, fail: map[string]error{"System": failed(talos.Timeout)}},
+				},
+			},
+			talos.Timeout,
+		},
 		"Mispinned": {
 			"It is blank, and not the one that was pinned.",
 			&fakeAccess{blank: map[string]*fakeMachine{"addr-cp-1": refusing(talos.FingerprintMismatch)}},
 			talos.FingerprintMismatch,
 		},
-		"NoStage": {"It does not tell its stage.", &fakeAccess{configured: map[string]*fakeMachine{"addr-cp-1": {State: kit.State{UUID: "uuid-cp-1"}, fail: map[string]error{"Status": failed(talos.Timeout)}}}}, talos.Timeout},
+		"NoStage": {
+			"It does not tell its stage.",
+			&fakeAccess{
+				configured: map[string]*fakeMachine{
+					"addr-cp-1": {State: kit.State{UUID: "uuid-cp-1"}, fail: map[string]error{"Status": failed(talos.Timeout)}},
+				},
+			},
+			talos.Timeout,
+		},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -177,7 +193,13 @@ func TestObserveUsesPinnedFingerprint(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			a := &fakeAccess{blank: map[string]*fakeMachine{"addr-cp-1": {State: kit.State{UUID: "uuid-cp-1", Status: inStage("maintenance"), Version: "v1.13.9", Image: talos.Image{Platform: "nocloud"}}}}}
+			a := &fakeAccess{
+				blank: map[string]*fakeMachine{
+					"addr-cp-1": {
+						State: kit.State{UUID: "uuid-cp-1", Status: inStage("maintenance"), Version: "v1.13.9", Image: talos.Image{Platform: "nocloud"}},
+					},
+				},
+			}
 			s, _ := surveyor(t, a)
 			o, err := s.Observe(t.Context(), tc.object, a)
 			if err != nil {

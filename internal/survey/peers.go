@@ -39,7 +39,7 @@ func listSmall(
 	}
 	var all []*v1alpha1.TalosMachine
 	for i := range l.Items {
-		if m := &l.Items[i]; m.ClusterName() == cluster.Name && m.GetDeletionTimestamp() == nil {
+		if m := &l.Items[i]; m.ClusterName() == cluster.Name && !m.IsLeaving() {
 			all = append(all, m)
 		}
 	}

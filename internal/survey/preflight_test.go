@@ -82,7 +82,11 @@ func TestKubernetesUpgrade(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			a := &fakeAccess{
-				configured: map[string]*fakeMachine{"192.0.2.1": {State: kit.State{Pods: tc.pods}}, "192.0.2.2": {State: kit.State{Kubelet: tc.worker}}, "192.0.2.3": {State: kit.State{Kubelet: tc.worker}}},
+				configured: map[string]*fakeMachine{
+					"192.0.2.1": {State: kit.State{Pods: tc.pods}},
+					"192.0.2.2": {State: kit.State{Kubelet: tc.worker}},
+					"192.0.2.3": {State: kit.State{Kubelet: tc.worker}},
+				},
 				objects: dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(),
 					map[schema.GroupVersionResource]string{contexts: "PodSchedulingContextList"}, tc.objects...),
 			}
@@ -170,7 +174,9 @@ func TestKubernetesUpgradePreflight(t *testing.T) {
 			for _, m := range machines {
 				m.Pods = []talos.StaticPod{{Name: "kube-apiserver", Command: []string{"/usr/local/bin/kube-apiserver"}}}
 			}
-			machines["addr-w-1"] = &fakeMachine{State: kit.State{UUID: "uuid-w-1", Status: inStage("running"), Kubelet: talos.Kubelet{FeatureGates: []string{tc.gate}}}}
+			machines["addr-w-1"] = &fakeMachine{
+				State: kit.State{UUID: "uuid-w-1", Status: inStage("running"), Kubelet: talos.Kubelet{FeatureGates: []string{tc.gate}}},
+			}
 			if tc.silent {
 				machines["addr-w-1"].fail = map[string]error{"Kubelet": failed(talos.Unreachable)}
 			}

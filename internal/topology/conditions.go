@@ -92,7 +92,7 @@ func clusterReady(in *Input, p Plan) *fnv1.Condition {
 }
 
 func machinesReady(p Plan) *fnv1.Condition {
-	waiting := slices.DeleteFunc(slices.Clone(p.Planned), Planned.Ready)
+	waiting := slices.DeleteFunc(p.staying(), Planned.Ready)
 	missing := p.missingMachines()
 
 	for _, name := range missing {
@@ -111,7 +111,7 @@ func machinesReady(p Plan) *fnv1.Condition {
 		return newCondition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllReady, "")
 	}
 	return newCondition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotReady,
-		fmt.Sprintf("%d of %d machines are not ready: %s", len(waiting), len(p.Planned)+len(missing), summarizeMachines(waiting)))
+		fmt.Sprintf("%d of %d machines are not ready: %s", len(waiting), len(p.staying())+len(missing), summarizeMachines(waiting)))
 }
 
 // upToDate returns the condition that reports whether the machines run the spec. Unapproved machines are ignored.
@@ -156,7 +156,7 @@ func (p Planned) hasFailedUpdate() bool {
 
 // countApproved counts the approved machines, and returns those that do not report the desired configuration as applied.
 func (p Plan) countApproved() (n int, behind []Planned) {
-	for _, m := range p.Planned {
+	for _, m := range p.staying() {
 		if !m.Approved {
 			continue
 		}
@@ -314,7 +314,7 @@ func Status(in *Input, p Plan) (*structpb.Struct, error) {
 		// Crossplane closes its circuit breaker only on an event. An idle topology has no other events and would stay Responsive=False.
 		s.LookedAt = &metav1.Time{Time: in.LookedAt}
 	}
-	for _, m := range p.Planned {
+	for _, m := range p.staying() {
 		counts := &s.Workers
 		if m.Role == planner.ControlPlane {
 			counts = &s.ControlPlanes

@@ -299,6 +299,9 @@ func difference(before, want *unstructured.Unstructured) string {
 	if was != is {
 		parts = append(parts, fmt.Sprintf("allow-delete=%q", is))
 	}
+	if is := want.GetAnnotations()[v1alpha1.AnnotationPrepareRemoval]; is != before.GetAnnotations()[v1alpha1.AnnotationPrepareRemoval] {
+		parts = append(parts, fmt.Sprintf("prepare-removal=%q", is))
+	}
 	if !proto.Equal(mustStruct(before.Object["spec"]), mustStruct(want.Object["spec"])) {
 		parts = append(parts, "spec")
 	}

@@ -264,7 +264,8 @@ func TestRenderRemoval(t *testing.T) {
 		{"three-control-planes", "removal/1-settled"},
 		{"replacement", "removal/2-waits-for-cp-4"},
 		{"replacement", "removal/3-allows-cp-2"},
-		{"replacement", "removal/4-drops-cp-2"},
+		{"replacement", "removal/4-prepares-cp-2"},
+		{"replacement", "removal/5-drops-cp-2"},
 	} {
 		var observed []*unstructured.Unstructured
 		for _, name := range c.names() {

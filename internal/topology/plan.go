@@ -136,6 +136,11 @@ func (p Plan) vm(name string) (PlannedVM, bool) {
 	return PlannedVM{}, false
 }
 
+// staying returns the desired machines whose removal has not started.
+func (p Plan) staying() []Planned {
+	return slices.DeleteFunc(slices.Clone(p.Planned), func(m Planned) bool { return m.Prepare })
+}
+
 // composesNothing reports whether there is nothing to keep or protect.
 func (p Plan) composesNothing() bool { return p.AwaitsTeardown || (p.SpecErr != nil && p.IsNew) }
 

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,6 +28,14 @@ func (c *core) settle() {
 		}
 		if m.GetDeletionTimestamp() != nil {
 			set(m, "Removal", "True", "Drain", "Draining Node "+m.GetName())
+			continue
+		}
+		conditions, _, _ := unstructured.NestedSlice(m.Object, "status", "conditions")
+		put(m, slices.DeleteFunc(conditions, func(c any) bool { return strings.HasPrefix(c.(map[string]any)["type"].(string), "Remova") }),
+			"status", "conditions")
+		if m.GetAnnotations()[v1alpha1.AnnotationPrepareRemoval] != "" && !isOrphaned(m.Object) {
+			set(m, "Ready", "False", "PreparingRemoval", "")
+			set(m, "Removal", "False", "Prepared", "")
 			continue
 		}
 		if !is {

@@ -106,6 +106,9 @@ func renderPlanned(in *Input, p Plan, m Planned) metav1.Object {
 	default:
 		o = renderMachine(in, m, in.Roster.Parameters(m.Entry, vm.Record.Settings, vm.Record.FailureDomain))
 	}
+	if m.Prepare {
+		meta.AddAnnotations(o, map[string]string{v1alpha1.AnnotationPrepareRemoval: "true"})
+	}
 	if vm.Record.ReplacesOnUpgrade {
 		meta.AddAnnotations(o, map[string]string{topology.AnnotationImageVersion: vm.Record.TalosVersion})
 	}

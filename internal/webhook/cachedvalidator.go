@@ -62,7 +62,7 @@ func (g *cachedValidator) ValidateCreate(ctx context.Context, m *v1alpha1.TalosM
 
 // ValidateUpdate validates a change to a TalosMachine.
 func (g *cachedValidator) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
-	if g.ready(ctx) {
+	if !m.IsLeaving() && g.ready(ctx) {
 		if warnings, err := g.cached.ValidateUpdate(ctx, before, m); err == nil {
 			return warnings, nil
 		}

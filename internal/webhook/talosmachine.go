@@ -44,7 +44,8 @@ func (v *machineValidator) ValidateCreate(ctx context.Context, m *v1alpha1.Talos
 }
 
 // ValidateUpdate runs the same checks as ValidateCreate, and rejects the approval of a duplicate. It does not validate the
-// configuration of an approved machine that is being deleted, because that must not block its removal.
+// configuration of an approved machine that is being deleted, because that must not block its removal. The preparation of a removal is
+// checked like a deletion.
 func (v *machineValidator) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	a, b := before.Spec.ForProvider, m.Spec.ForProvider
 	if a.Address != b.Address || a.MaintenanceAddress != b.MaintenanceAddress || a.UUID != b.UUID || a.HardwareAddress != b.HardwareAddress ||
@@ -61,6 +62,11 @@ func (v *machineValidator) ValidateUpdate(ctx context.Context, before, m *v1alph
 	}
 	if isBeingRemoved(before) {
 		return nil, nil
+	}
+	if m.IsPreparingRemoval() && !before.IsPreparingRemoval() && b.Role == v1alpha1.RoleControlPlane {
+		if _, err := v.ValidateDelete(ctx, m); err != nil {
+			return nil, err
+		}
 	}
 	return v.validateConfig(ctx, before, m)
 }
@@ -99,8 +105,8 @@ func (v *machineValidator) ValidateDelete(ctx context.Context, m *v1alpha1.Talos
 		return nil, refusalError(r)
 	}
 	target, _ := f.Machine(facts.MachineID(m.GetUID()))
-	if f.Teardown || !target.IsApprovedControlPlane() {
-		return nil, nil
+	if f.Teardown || !target.IsApprovedControlPlane() || (record != nil && m.IsPreparingRemoval()) {
+		return nil, nil // An operation that was created during the preparation waits for the lock of this removal.
 	}
 	others, err := survey.Operations(ctx, v.reader, cluster, nil)
 	if err != nil {

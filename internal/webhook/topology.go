@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	admissionv1 "k8s.io/api/admission/v1"
@@ -78,12 +79,25 @@ func (v *topologyValidator) validate(ctx context.Context, r admission.Request) a
 		return toResponse(err).WithWarnings(warnings...)
 	}
 	warnings = append(warnings, topologyReplacements(before, now, classes)...)
+	warnings = append(warnings, v.removalWarnings(ctx, before, now)...)
 	stored := before
 	if stored == nil && c != nil { // The topology is created again for its cluster, whose machines may already have these settings.
 		stored = now
 	}
 	report := v.configs.ReviewTopology(ctx, c, nil, stored, now, classes...)
 	return toResponse(report.Err()).WithWarnings(append(warnings, report.Warnings()...)...)
+}
+
+// removalWarnings warns about the new names in spec.removals that match no machine.
+func (v *topologyValidator) removalWarnings(ctx context.Context, before, now *topology.TalosTopology) []string {
+	if before == nil {
+		return nil
+	}
+	return roster.RemovalWarnings(now.GetName(), before.Spec.Removals, now.Spec.Removals, func(name string) bool {
+		isVM := func(vm topology.VMStatus) bool { return now.GetName()+"-"+vm.Machine == name }
+		return slices.ContainsFunc(before.Status.VMs, isVM) ||
+			!kerrors.IsNotFound(v.reader.Get(ctx, client.ObjectKey{Namespace: now.GetNamespace(), Name: name}, &v1alpha1.TalosMachine{}))
+	})
 }
 
 // readClasses returns the approved classes that a topology uses, and a warning for each other class. A GitOps controller can apply a

@@ -29,7 +29,18 @@ func (p parts) recordFailedChange(ctx context.Context, mg *v1alpha1.TalosMachine
 	})
 }
 
-// updateCluster changes the annotations of the TalosCluster of a deleted machine, unless the cluster is deleted too.
+// forgetUnwiped records that a machine in maintenance mode no longer has the data from before its removal.
+func (e *external) forgetUnwiped(ctx context.Context, mg *v1alpha1.TalosMachine) error {
+	if !e.cluster.IsUnwiped(e.observed.Live.UUID) {
+		return nil
+	}
+	return e.updateCluster(ctx, mg, func(c *v1alpha1.TalosCluster) error {
+		c.RemoveUnwiped(e.observed.Live.UUID)
+		return nil
+	})
+}
+
+// updateCluster changes the annotations of the TalosCluster of a machine, unless the cluster is deleted.
 func (p parts) updateCluster(ctx context.Context, mg *v1alpha1.TalosMachine, change func(*v1alpha1.TalosCluster) error) error {
 	c := &v1alpha1.TalosCluster{}
 	if err := p.reader.Get(ctx, clusterOf(mg), c); kerrors.IsNotFound(err) || meta.WasDeleted(c) {

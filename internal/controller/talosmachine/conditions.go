@@ -45,10 +45,12 @@ type readyPhase int
 const (
 	phaseRemoved readyPhase = 1 + iota
 	phaseTeardown
+	phasePreparingRemoval
 	phaseRemovalResumed
 	phaseAwaitingCluster
 	phaseUnapproved
 	phaseUnapprovedDuplicate
+	phaseReturned
 	phaseConfigured
 	// In this phase and all later ones, the machine is in maintenance mode.
 	phaseMaintenance
@@ -64,8 +66,9 @@ var notReady = map[readyPhase]struct {
 	reason  xpv2.ConditionReason
 	message string
 }{
-	phaseRemoved:  {reasons.Removed, "The machine was removed from its cluster. If this object remains, delete it"},
-	phaseTeardown: {reasons.Teardown, "The machine is being torn down with its cluster"},
+	phaseRemoved:          {reasons.Removed, "The machine was removed from its cluster. If this object remains, delete it"},
+	phaseTeardown:         {reasons.Teardown, "The machine is being torn down with its cluster"},
+	phasePreparingRemoval: {reasons.PreparingRemoval, "The removal of the machine has started; see the Removal condition for its progress"},
 	phaseRemovalResumed: {
 		reasons.RemovalResumed,
 		"The removal of the machine started before this object was restored from a backup; see the Removal condition for its progress",
@@ -73,7 +76,9 @@ var notReady = map[readyPhase]struct {
 	phaseAwaitingCluster:     {reason: reasons.AwaitingCluster},
 	phaseUnapproved:          {reasons.AwaitingApproval, "The machine is not configured before spec.forProvider.approved is true"},
 	phaseUnapprovedDuplicate: {reason: xpv2.ReasonUnavailable},
-	phaseUnconfigured:        {xpv2.ReasonCreating, "The machine is waiting for its configuration"},
+	phaseReturned: {reasons.ReturnedUnwiped, "The machine was removed without a wipe and has returned with its old data, so it cannot " +
+		"rejoin. To wipe it, add it to spec.removals of its topology, or delete this TalosMachine"},
+	phaseUnconfigured: {xpv2.ReasonCreating, "The machine is waiting for its configuration"},
 	phaseClusterDeleting: {reasons.AwaitingCluster, "The TalosCluster is being deleted, so machines in maintenance mode are not " +
 		"configured"},
 	phaseClusterStarting:   {reasons.AwaitingCluster, "The machine receives its configuration when the cluster has started"},

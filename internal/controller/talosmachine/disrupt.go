@@ -54,7 +54,7 @@ func (e *external) scheduleRequeue(mg *v1alpha1.TalosMachine, o step.Outcome) {
 		e.hints.Clear(client.ObjectKeyFromObject(mg))
 	case o.Result == step.Acted:
 		e.requeueSoon(mg)
-	case slices.Contains(longWaitReasons, o.Reason) && !o.Next && !meta.WasDeleted(mg): // A deletion would otherwise use the backoff.
+	case slices.Contains(longWaitReasons, o.Reason) && !o.Next && !mg.IsLeaving(): // Nothing else would enqueue a removal.
 	case o.Result == step.Waits, o.Result == step.Refused, o.Result == step.Underway:
 		e.requeueAfterWait(mg)
 	}

@@ -110,8 +110,8 @@ func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (_ man
 		err = e.locks.Withdraw(ctx, clusterOf(mg), holderOf(mg, purposeConfig))
 	case actionRemove:
 		err = e.remove(ctx, mg)
-	case actionResumeRemoval:
-		err = e.resumeRemoval(ctx, mg)
+	case actionCancelRemoval:
+		err = e.cancelRemoval(ctx, mg)
 	case actionReleaseLock:
 		err = e.locks.Release(ctx, clusterOf(mg), holderOf(mg, purposeRemoval))
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
@@ -80,19 +79,20 @@ func (f *finalizer) finalize(ctx context.Context, mg *v1alpha1.TalosMachine) err
 	return f.orphan(ctx, mg, record)
 }
 
-// maxConfirmations limits the UIDs in AnnotationRemovedMachines. A topology removes one machine at a time, and reads them in between.
-const maxConfirmations = 32
-
-// confirmRemoval records a completed removal in the TalosCluster, so that a restore can delete the Node again, and a topology can delete
-// the VM.
+// confirmRemoval records a completed removal in the TalosCluster, so that a restore can delete the Node again, a topology can delete the
+// VM, and an unwiped machine is recognized if it returns.
 func (f *finalizer) confirmRemoval(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	return f.updateCluster(ctx, mg, func(c *v1alpha1.TalosCluster) error {
 		if name := mg.Status.AtProvider.NodeName; name != "" || mg.GetAnnotations()[v1alpha1.AnnotationJoined] != "" {
 			c.AddRemovedNode(cmp.Or(name, mg.ShortHostname()), ptr.Deref(mg.GetDeletionTimestamp(), metav1.Time{}).Time)
 		}
-		if all := c.RemovedMachines(); survey.SpecFacts(mg).HasVM && !slices.Contains(all, string(mg.GetUID())) {
-			all = append(all[max(len(all)+1-maxConfirmations, 0):], string(mg.GetUID()))
-			meta.AddAnnotations(c, map[string]string{v1alpha1.AnnotationRemovedMachines: strings.Join(all, ",")})
+		switch m := survey.SpecFacts(mg); {
+		case m.HasVM:
+			c.AddRemovedMachine(string(mg.GetUID()))
+		case m.UUID != "" && (m.Disposable || isUnwipedDiskAccepted(mg)):
+			c.AddUnwiped(m.UUID)
+		default:
+			c.RemoveUnwiped(m.UUID)
 		}
 		return nil
 	})

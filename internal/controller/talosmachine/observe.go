@@ -38,7 +38,7 @@ const (
 	// actionLeaveQueue withdraws a request for the lock that is no longer needed.
 	actionLeaveQueue
 	actionRemove
-	actionResumeRemoval
+	actionCancelRemoval
 	// actionReleaseLock releases a lock that a crash has left behind after a completed removal.
 	actionReleaseLock
 )
@@ -93,9 +93,12 @@ func (e *external) observe(ctx context.Context, mg *v1alpha1.TalosMachine) error
 		e.observed.phase, e.observed.action = phaseTeardown, actionRemove
 	case !mg.Spec.ForProvider.Approved:
 		return e.observeUnapproved(ctx, mg)
+	case mg.IsPreparingRemoval():
+		e.observed.phase, e.observed.action = phasePreparingRemoval, actionRemove
 	case record != nil:
-		e.observed.phase, e.observed.action = phaseRemovalResumed, actionResumeRemoval
+		e.observed.phase, e.observed.action = phasePreparingRemoval, actionCancelRemoval
 	case e.clients != nil:
+		clearRemoval(mg)
 		return e.observeApproved(ctx, mg)
 	case meta.GetExternalName(mg) != "":
 		return fmt.Errorf("cannot connect to the machine: %w", e.connectErr)
@@ -252,6 +255,10 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 	o := &e.observed
 	if o.annotated, err = e.adopt(mg); err != nil {
 		return err
+	}
+	if e.cluster.IsUnwiped(o.Live.UUID) { // The machine is pinned nevertheless, so that a removal can wipe it.
+		o.phase = phaseReturned
+		return nil
 	}
 	o.phase, o.facts, o.annotated = phaseConfigured, f, annotateJoined(mg, f, o.Live) || o.annotated
 	o.drift, err = e.drift.Detect(ctx, drift.Input{

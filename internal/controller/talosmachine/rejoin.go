@@ -26,7 +26,7 @@ func (e *external) observeMaintenance(ctx context.Context, mg *v1alpha1.TalosMac
 	o := &e.observed
 	o.phase = phaseMaintenance
 	f, err := e.confirmDiskLost(ctx, mg, f)
-	if err = cmp.Or(err, checkUniqueHostname(mg, f)); err != nil {
+	if err = cmp.Or(err, checkUniqueHostname(mg, f), e.forgetUnwiped(ctx, mg)); err != nil {
 		return err
 	}
 	if meta.WasDeleted(e.cluster) {

@@ -90,10 +90,10 @@ func (m *marker) markRemoved(mg *v1alpha1.TalosMachine) {
 }
 
 // setStep records the removal step in the status. The timestamp changes only with the step. The Removable condition is dropped from a
-// deleted machine, because it would be stale once the removal has started.
+// leaving machine, because it would be stale once the removal has started.
 func (m *marker) setStep(mg *v1alpha1.TalosMachine, step, message string, irreversible bool) {
-	if meta.WasDeleted(mg) {
-		mg.Status.Conditions = slices.DeleteFunc(mg.Status.Conditions, func(c xpv2.Condition) bool { return c.Type == v1alpha1.TypeRemovable })
+	if mg.IsLeaving() {
+		dropCondition(mg, v1alpha1.TypeRemovable)
 	}
 	since := metav1.NewTime(m.clock.Now().Truncate(time.Second))
 	if was := mg.Status.AtProvider.Removal; was != nil && was.Step == step {
@@ -104,6 +104,16 @@ func (m *marker) setStep(mg *v1alpha1.TalosMachine, step, message string, irreve
 		o.MemberID = r.MemberID
 	}
 	mg.Status.AtProvider.Removal = o
+}
+
+// clearRemoval removes the status of a canceled removal.
+func clearRemoval(mg *v1alpha1.TalosMachine) {
+	dropCondition(mg, v1alpha1.TypeRemoval)
+	mg.Status.AtProvider.Removal = nil
+}
+
+func dropCondition(mg *v1alpha1.TalosMachine, t xpv2.ConditionType) {
+	mg.Status.Conditions = slices.DeleteFunc(mg.Status.Conditions, func(c xpv2.Condition) bool { return c.Type == t })
 }
 
 func (v removalWorkflow) report(o step.Outcome) {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -40,18 +39,15 @@ func (b *bench) restore() {
 	b.start()
 }
 
-// TestRemovalIsResumedAfterARestore: a half-done removal goes on by its record to its end, and then the object can go.
+// TestRemovalIsResumedAfterARestore checks that an irreversible removal is completed from its record.
 func TestRemovalIsResumedAfterARestore(t *testing.T) {
 	for victim, stages := range map[string]map[string]func(b *bench) bool{
 		"cp-4": {
-			"Recorded": func(b *bench) bool { return b.get("cp-4").GetAnnotations()[v1alpha1.AnnotationRemovalRecord] != "" },
-			"Cordoned": func(b *bench) bool { return slices.Contains(b.cordoned(), "cp-4") },
-			"Left":     func(b *bench) bool { return count(b.sent(), "LeaveEtcd") > 0 },
-			"Reset":    func(b *bench) bool { return count(b.sent(), "Reset") > 0 },
+			"Left":  func(b *bench) bool { return count(b.sent(), "LeaveEtcd") > 0 },
+			"Reset": func(b *bench) bool { return count(b.sent(), "Reset") > 0 },
 		},
 		"w-1": {
-			"Cordoned": func(b *bench) bool { return b.node("w-1").Spec.Unschedulable },
-			"Reset":    func(b *bench) bool { return count(b.sent(), "Reset") > 0 },
+			"Reset": func(b *bench) bool { return count(b.sent(), "Reset") > 0 },
 		},
 	} {
 		for name, is := range stages {
@@ -77,13 +73,12 @@ func TestRemovalIsResumedAfterARestore(t *testing.T) {
 	}
 }
 
-// TestRemovalIsCanceledAfterRestore: what nobody allows any more, and can be undone, is undone.
+// TestRemovalIsCanceledAfterRestore checks that a removal is undone before its point of no return, because no deletion requests it.
 func TestRemovalIsCanceledAfterRestore(t *testing.T) {
 	b := newConfigured(t, four[:3], []string{"w-1"})
 	b.annotate("w-1", v1alpha1.AnnotationHoldPrefix+"me", "thinking")
 	b.remove("w-1")
 	b.passUntil("w-1", func() bool { return b.node("w-1").Spec.Unschedulable })
-	b.change("w-1", func(m *v1alpha1.TalosMachine) { meta.RemoveAnnotations(m, v1alpha1.AnnotationAllowDelete) })
 	b.restore()
 	b.passUntil("w-1", func() bool {
 		return b.get("w-1").GetAnnotations()[v1alpha1.AnnotationRemovalRecord] == "" && !b.node("w-1").Spec.Unschedulable

@@ -196,7 +196,7 @@ func (p *reconcileState) failDeletedMachines(machines []v1alpha1.TalosMachine) {
 	for i := range p.record.Turns {
 		t := &p.record.Turns[i]
 		if t.Ended == nil && !slices.ContainsFunc(machines, func(m v1alpha1.TalosMachine) bool {
-			return m.GetName() == t.Machine && (p.op.Spec.Kind != v1alpha1.OperationReinstall || !meta.WasDeleted(&m))
+			return m.GetName() == t.Machine && (p.op.Spec.Kind != v1alpha1.OperationReinstall || !m.IsLeaving())
 		}) {
 			t.Ended, t.Failed = &now, operation.RemovedFailure(t.Machine)
 		}

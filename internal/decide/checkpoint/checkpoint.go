@@ -92,7 +92,7 @@ func digest(f facts.Cluster, operations []facts.Operation) string {
 	h, kept := sha256.New(), map[string]bool{}
 	for _, m := range f.Machines {
 		kept[m.Config.Kept] = true
-		h.Write(fmt.Appendln(nil, m.ID, m.Generation, m.Deleting, m.AllowDelete, m.Rejoin, m.Holds, m.Restrictions))
+		h.Write(fmt.Appendln(nil, m.ID, m.Generation, m.Deleting, m.Uncommitted, m.AllowDelete, m.Rejoin, m.Holds, m.Restrictions))
 	}
 	for _, o := range operations {
 		h.Write(fmt.Appendln(nil, o.Name, o.Generation))

@@ -47,9 +47,11 @@ type Declared struct {
 	Generation int64
 	// Address is the Talos API address in the spec. MaintenanceAddress is the address in maintenance mode, or empty if it is the same.
 	Address, MaintenanceAddress string
-	// Approved, Deleting and AllowDelete are read from the TalosMachine. They report that the machine may be configured, that the object is
-	// being deleted, and that a user has allowed the deletion.
+	// Approved, Deleting and AllowDelete are read from the TalosMachine. They report that the machine may be configured, that its removal
+	// is requested, and that a user has allowed the deletion.
 	Approved, Deleting, AllowDelete bool
+	// Uncommitted is true until the TalosMachine is deleted. A removal then takes no irreversible step.
+	Uncommitted bool
 	// UUID is the pinned SMBIOS UUID, either from the spec or observed when the machine was first configured. It is empty if the spec has no
 	// UUID and the machine was never configured. A UUID that is not unique is qualified with a hardware address.
 	UUID string

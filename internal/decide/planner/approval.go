@@ -2,6 +2,7 @@ package planner
 
 import (
 	"fmt"
+	"slices"
 )
 
 // checkEdits returns an error if the spec changes what an existing machine or VM cannot change.
@@ -11,6 +12,9 @@ func (p *planning) checkEdits() error {
 		case p.vms[l.Name] != nil:
 			return fmt.Errorf("machine %q is listed, but a VM from a class has that name: list it under another name", l.Name)
 		case m == nil:
+			if err := p.checkRename(l); err != nil {
+				return err
+			}
 		case m.Role != l.Role:
 			return fmt.Errorf("machine %q is a %s and cannot become a %s: remove it from the list and add %q to spec.removals; after it is "+
 				"deleted, list it under a new name", l.Name, m.Role, l.Role, l.Name)
@@ -20,6 +24,34 @@ func (p *planning) checkEdits() error {
 			return fmt.Errorf("machine %q was approved with %s %q but is now listed with %q and without approved: true. Set approved: true "+
 				"for it, which requires permission to approve machines, or set %s back to %q", l.Name, field, was, listed, field, was)
 		}
+	}
+	return nil
+}
+
+// previousAt returns the unlisted machine that has the address of a new one, or nil. Admission refuses the new one until it is gone.
+func (p *planning) previousAt(l Entry) *Machine {
+	for _, name := range p.machinesAt[l.At] {
+		if m := p.machines[name]; l.Source == FromSpec && p.machines[l.Name] == nil && !m.HasVM && !p.listed.has[name] {
+			return m
+		}
+	}
+	return nil
+}
+
+// checkRename returns an error if a new machine has the address of a machine that cannot be removed first.
+func (p *planning) checkRename(l Entry) error {
+	old := p.previousAt(l)
+	if old == nil || old.Deleting {
+		return nil
+	}
+	if !p.isRequested[old.Name] {
+		return fmt.Errorf("machine %q has the address of machine %q: list it under its previous name, or add %[2]q to spec.removals, which "+
+			"wipes it before it joins again", l.Name, old.Name)
+	}
+	others := slices.DeleteFunc(slices.Clone(p.Listed), func(e Entry) bool { return e.Role != ControlPlane || p.previousAt(e) != nil })
+	if old.Role == ControlPlane && old.Approved && !old.Voteless && len(others) < p.ControlPlanes && !p.HasControlPlaneClass() {
+		return fmt.Errorf("machine %q has the address of control plane %q, and too few control planes would remain without both: list a "+
+			"spare machine as its replacement first", l.Name, old.Name)
 	}
 	return nil
 }

@@ -79,7 +79,8 @@ func (p *planning) awaitAdditions(m *Machine) *wait {
 	missing := p.awaitedVMs(m)
 	for _, l := range p.listed.all {
 		seen := p.machines[l.Name]
-		if !withApproval(l, seen).Approved || p.isRequested[l.Name] || (l.Role == Worker && m.Role == ControlPlane) {
+		if !withApproval(l, seen).Approved || p.isRequested[l.Name] || (l.Role == Worker && m.Role == ControlPlane) ||
+			p.previousAt(l) != nil {
 			continue
 		}
 		if seen == nil || (p.Cluster.Bootstrapped && !seen.Joined) {

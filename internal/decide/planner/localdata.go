@@ -24,14 +24,17 @@ func (m *Machine) dataRank() LocalData {
 	return m.LocalData
 }
 
-// awaitsWorkloads reports whether the check of the local volumes keeps the removal of a machine from starting.
+// awaitsWorkloads reports whether the check of the local volumes delays the removal of a machine before its deletion.
 func (m *Machine) awaitsWorkloads() bool {
-	return slices.Contains([]string{reasons.LocalVolumes, reasons.WaitingForWorkloads, reasons.VolumesUnknown}, m.Removable.Reason)
+	waits := []string{reasons.LocalVolumes, reasons.WaitingForWorkloads, reasons.VolumesUnknown}
+	return slices.Contains(waits, m.Removable.Reason) || (m.Preparing && slices.Contains(waits, m.Removal.Reason))
 }
 
-// keepsVolumes reports whether the deletion of a machine waits for its workloads. That can last indefinitely, so it delays no other work.
-func (m *Machine) keepsVolumes() bool {
-	return m != nil && m.Deleting && (m.Removal.Reason == reasons.LocalVolumes || m.Removal.Reason == reasons.WaitingForWorkloads)
+// awaitsWipe reports whether the removal of a machine waits until its disk can be wiped. That can last indefinitely, so it delays no other
+// work.
+func (m *Machine) awaitsWipe() bool {
+	waits := []string{reasons.LocalVolumes, reasons.WaitingForWorkloads, reasons.DiskNotWiped, reasons.KeptOut}
+	return m != nil && (m.Deleting || m.Preparing) && slices.Contains(waits, m.Removal.Reason)
 }
 
 // A VolumeCheck is the reason to read the local volumes of a machine.

@@ -215,6 +215,8 @@ type Machine struct {
 	Referenced bool
 	// Deleting is true if the machine is being deleted, and Allowed is true if it has the allow-delete annotation.
 	Deleting, Allowed bool
+	// CanPrepare is true if its removal starts before its deletion, and Preparing is true if the provider was asked to start it.
+	CanPrepare, Preparing bool
 	// Joined is true if the machine is ready, or joined earlier and is now unreachable. HasJoined is true if it has ever been a member.
 	Joined, HasJoined bool
 	// NodeNotReadySince is zero unless its Node is known to be NotReady.

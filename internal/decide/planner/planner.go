@@ -131,13 +131,13 @@ func (p *planning) isNew() bool {
 func (p *planning) desireMachines() {
 	for _, l := range p.listed.all {
 		switch m := p.machines[l.Name]; {
-		case p.isRequested[l.Name] && (m == nil || p.isLeaving(m)):
+		case m == nil && p.isRequested[l.Name], m != nil && p.isDropped(m), p.previousAt(l) != nil:
 		case m != nil || p.CanComposeCluster: // A TalosMachine cannot be removed without its TalosCluster.
 			p.desire(withApproval(l, m), m)
 		}
 	}
 	for i := range p.Machines {
-		if m := &p.Machines[i]; !p.listed.has[m.Name] && !p.isLeaving(m) {
+		if m := &p.Machines[i]; !p.listed.has[m.Name] && !p.isDropped(m) {
 			if p.desire(m.Entry, m); !p.isRequested[m.Name] {
 				p.out.Kept = append(p.out.Kept, m.Name)
 			}
@@ -158,8 +158,10 @@ func (p *planning) keepMachines() {
 // desire adds a machine to the desired state, unless it is dropped now.
 func (p *planning) desire(e Entry, m *Machine) {
 	if r := p.out.Removal; r.Machine != e.Name || r.Step != Drop {
-		isAllowed := r.Machine == e.Name && r.Step == Allow
-		p.out.Machines = append(p.out.Machines, Desired{Entry: e, Observed: m, Allow: isAllowed, Check: p.volumeCheck(m)})
+		d := Desired{Entry: e, Observed: m, Check: p.volumeCheck(m)}
+		d.Prepare = (r.Machine == e.Name && r.Step == Prepare) || (m != nil && p.isPreparing(m))
+		d.Allow = d.Prepare || (r.Machine == e.Name && r.Step == Allow)
+		p.out.Machines = append(p.out.Machines, d)
 	}
 }
 

@@ -16,7 +16,7 @@ func TestNoVMIsDeletedEarly(t *testing.T) {
 		w.edit()
 		w.converge()
 		for range 2 + w.random.IntN(6) {
-			oneOf(w.random, w.edit, w.edit, w.changeTemplate, w.killMachine, w.killMachine, w.requestRemoval, w.loseMachine)()
+			oneOf(w.random, w.edit, w.edit, w.changeTemplate, w.killMachine, w.killMachine, w.requestRemoval, w.revertRemovals, w.loseMachine)()
 			for range w.random.IntN(12) {
 				w.round(true)
 			}
@@ -26,7 +26,7 @@ func TestNoVMIsDeletedEarly(t *testing.T) {
 	}
 	for _, event := range []string{
 		"VM deleted", "crash", "join refused", "removal refused", "removal failed", "dead voter removed", "dead worker removed", "machine lost",
-		"removal canceled",
+		"removal canceled", "removal reverted",
 	} {
 		if seen[event] == 0 {
 			t.Errorf("the event %q never occurred: %v", event, seen)
@@ -60,6 +60,8 @@ func (w *world) requestRemoval() {
 		w.removals = append(w.removals, name)
 	}
 }
+
+func (w *world) revertRemovals() { w.removals = nil }
 
 // loseMachine deletes a TalosMachine without its removal, as a restore or a canceled removal can. It may be in any step of a removal.
 func (w *world) loseMachine() {

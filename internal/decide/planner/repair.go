@@ -94,7 +94,7 @@ func (p *planning) describeOutage(g *Group, all []*Instance) string {
 		return fmt.Sprintf("%d workers are unhealthy, and repair.maxUnhealthy is %d", unhealthy, limit)
 	case down > max(limit, workers/3):
 		return fmt.Sprintf("%d of the %d workers in all pools are unhealthy", down, workers)
-	case slices.ContainsFunc(p.Machines, func(m Machine) bool { return m.Role == ControlPlane && m.isNodeDown() && !m.keepsVolumes() }):
+	case slices.ContainsFunc(p.Machines, func(m Machine) bool { return m.Role == ControlPlane && m.isNodeDown() && !m.awaitsWipe() }):
 		return "the Node of a control plane machine is also NotReady"
 	case len(joining) > 0:
 		return "these new machines are not ready yet: " + JoinTruncated(joining)

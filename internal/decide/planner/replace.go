@@ -68,7 +68,7 @@ func (p *planning) hasPendingRemoval() bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(p.Machines, func(m Machine) bool { return (m.Deleting || p.isRequested[m.Name]) && !m.keepsVolumes() })
+	return slices.ContainsFunc(p.Machines, func(m Machine) bool { return (m.Deleting || p.isRequested[m.Name]) && !m.awaitsWipe() })
 }
 
 // deletionTime is how long the deletion of a VM delays the next replacement.
@@ -77,7 +77,7 @@ const deletionTime = 5 * time.Minute
 // delaysReplacement reports whether a machine or its VM is being removed. A VM that is stuck in its deletion only counts toward the limit
 // of its class. The successor of a VM that did not start is placed while that VM is still known, so that it avoids the same domain.
 func (p *planning) delaysReplacement(m *Instance) bool {
-	if m.Machine.keepsVolumes() || (m.Machine == nil && m.FailureDomain != "" && !m.wasReady() && p.hasFailedWithDomain(m)) {
+	if m.Machine.awaitsWipe() || (m.Machine == nil && m.FailureDomain != "" && !m.wasReady() && p.hasFailedWithDomain(m)) {
 		return false
 	}
 	return m.Unwanted && (m.Machine != nil || m.VM.Deleted.IsZero() || p.Now.Sub(m.VM.Deleted) < deletionTime)

@@ -34,7 +34,7 @@ func (p *planning) selectMachines(pool Pool) (taken, surplus []string) {
 	for _, l := range p.candidates(pool) {
 		switch m := p.machines[l.Name]; {
 		case p.isRequested[l.Name], m != nil && m.Deleting:
-		case m != nil && m.Allowed && !m.Referenced:
+		case m != nil && m.looksDropped():
 			surplus = append(surplus, l.Name) // The machine was just dropped.
 		case m != nil:
 			running = append(running, m)
@@ -43,7 +43,7 @@ func (p *planning) selectMachines(pool Pool) (taken, surplus []string) {
 		}
 	}
 	slices.SortStableFunc(running, func(a, b *Machine) int {
-		return cmp.Or(cmp.Compare(b.dataRank(), a.dataRank()), a.Created.Compare(b.Created))
+		return cmp.Or(cmp.Compare(b.dataRank(), a.dataRank()), TrueFirst(b.Preparing, a.Preparing), a.Created.Compare(b.Created))
 	})
 	n := max(pool.Replicas, 0)
 	if pool.IsUnavailable {

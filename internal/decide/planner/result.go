@@ -33,8 +33,8 @@ type Desired struct {
 
 	// Observed is the existing TalosMachine, or nil.
 	Observed *Machine
-	// Allow is true if the machine should have the allow-delete annotation.
-	Allow bool
+	// Allow and Prepare are true if the machine should have the annotations allow-delete and prepare-removal.
+	Allow, Prepare bool
 	// Check is the reason why the provider must keep reading the local volumes of the machine.
 	Check VolumeCheck
 }
@@ -51,9 +51,11 @@ const (
 	Nothing Step = 1 + iota
 	// Allow sets the allow-delete annotation on the machine.
 	Allow
-	// Drop removes the machine from the desired state, so that Crossplane deletes it.
+	// Prepare sets the prepare-removal annotation, so that the provider takes the steps that it can undo.
+	Prepare
+	// Drop removes the machine from the desired state, so that Crossplane deletes it. The removal can no longer be canceled.
 	Drop
-	// Watch waits until a dropped machine is deleted.
+	// Watch waits until a machine is prepared, or a dropped machine is deleted.
 	Watch
 )
 

@@ -11,7 +11,7 @@ func (p *planning) markUnwanted(m *Instance) {
 	switch seen := m.Machine; {
 	case slices.Contains(p.Removals, m.Name):
 		m.Unwanted = true
-	case seen != nil && (seen.Deleting || (seen.Allowed && !seen.Referenced)):
+	case seen != nil && (seen.Deleting || seen.looksDropped()):
 		p.remove(m)
 	case m.Unwanted, m.MayBeUntracked():
 	case m.Outdated && m.isUnused():

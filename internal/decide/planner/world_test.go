@@ -79,7 +79,7 @@ func (w *world) String() string {
 			w.usages[name],
 		)
 		if m := w.machines[name]; m != nil {
-			fmt.Fprintln(&text, "  approved", m.Approved, "allowed", m.Allowed, "deleting", m.Deleting, m.Ready, m.Removable)
+			fmt.Fprintln(&text, "  approved", m.Approved, "allowed", m.Allowed, m.Preparing, "deleting", m.Deleting, m.Ready, m.Removable)
 		}
 	}
 	return text.String()
@@ -169,7 +169,10 @@ func (w *world) applyMachine(d Desired) {
 	if b := w.boxes[d.Name]; d.Approved && !m.Approved && (b == nil || !b.InUse || d.Address != b.Report.Address) {
 		w.fatalf("%s was approved without a protected VM at its address", d.Name)
 	}
-	m.Entry, m.Allowed = d.Entry, d.Allow
+	if m.Preparing && !d.Prepare {
+		w.seen["removal reverted"]++
+	}
+	m.Entry, m.Allowed, m.CanPrepare, m.Preparing = d.Entry, d.Allow, d.Approved, d.Prepare
 }
 
 func (w *world) deleteMachine(name string, r Result) {
@@ -177,8 +180,11 @@ func (w *world) deleteMachine(name string, r Result) {
 	isAnotherLeaving := slices.ContainsFunc(sortedKeys(w.machines), func(other string) bool {
 		return w.machines[other].Deleting && !w.machines[other].Removal.False()
 	})
-	if !m.Deleting && (!m.Allowed || !slices.Contains(r.Requested, name) || isAnotherLeaving) {
-		w.fatalf("%s was dropped without a request, without its annotation, or while another removal was advancing", name)
+	if !m.Deleting && (!m.Allowed || m.Approved != m.isPrepared() || !slices.Contains(r.Requested, name) || isAnotherLeaving) {
+		w.fatalf("%s was dropped without a request, without its preparation, or while another removal was advancing", name)
+	}
+	if m.Preparing {
+		m.Preparing, m.Removal = false, Condition{}
 	}
 	m.Deleting, m.Referenced = true, false
 }
@@ -315,5 +321,10 @@ func (w *world) writeMachineStatus(m *Machine, b *box) {
 		w.seen["removal refused"]++
 	case !m.Allowed:
 		m.Removable = Condition{Status: "False", Reason: reasons.NotAllowed}
+	case m.Preparing:
+		m.Removal = Condition{Status: "False", Reason: reasons.Prepared}
+	}
+	if m.Preparing {
+		m.Ready, m.Removable = no, Condition{}
 	}
 }

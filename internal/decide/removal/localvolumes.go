@@ -52,12 +52,17 @@ func (r removal) keepLocalVolumes() step.Decision {
 	case refusal.Reason != reasons.LocalVolumes, r.Machine.IsKeptOut():
 		return r.Wait(refusal.Reason, "%s", refusal.Error())
 	}
+	return r.keepOut("and keeps its local volumes")
+}
+
+// keepOut records that the machine no longer counts, so that no other work waits for its wipe.
+func (r removal) keepOut(why string) step.Decision {
 	record := r.newRecord(false)
 	if r.Machine.Record != nil {
 		record = *r.Machine.Record
 	}
 	record.KeptOut = true
-	return withRecord(r.Act(step.Record, "Recording that %s stays out of the cluster and keeps its local volumes", r.Machine.Name), record)
+	return withRecord(r.Act(step.Record, "Recording that %s stays out of the cluster %s", r.Machine.Name, why), record)
 }
 
 // releaseLocalVolumes is the last step before a removal is complete, after which the disk of a disposable machine is destroyed. It deletes

@@ -177,11 +177,25 @@ func (r removal) start() step.Decision {
 		r.record,
 		r.drainNode,
 		r.waitIfHeld,
+		r.awaitDeletion,
 		r.finishNonMember,
 		r.waitIfBusy,
 		r.moveVirtualIP,
 		r.leaveEtcd,
 	)
+}
+
+// awaitDeletion ends the preparation of a removal. The deletion of the TalosMachine commits it, so that a topology decides with its
+// latest spec. A machine that has rejoined after a reset is already committed.
+func (r removal) awaitDeletion() step.Decision {
+	if !r.Machine.Uncommitted || r.isResetSent() {
+		return nil
+	}
+	if d := step.First(r.waitIfBusy, r.moveVirtualIP); d != nil {
+		return d
+	}
+	return r.Wait(reasons.Prepared, "%s is ready for the irreversible steps of its removal. Resumes automatically when its TalosMachine is "+
+		"deleted", r.Machine.Name)
 }
 
 // finishNonMember finishes the removal of a machine that has no etcd member.
@@ -350,7 +364,7 @@ func (r removal) keptOutMessage(prefix string) string {
 		return ""
 	}
 	return fmt.Sprintf("%s%s still has its configuration after %d resets. Either its disk is failing, or its platform supplies the "+
-		"configuration again. The provider has stopped resetting it and keeps it out of etcd. Remove the configuration from its "+
+		"configuration again. The provider has stopped resetting it, and no other work waits for it. Remove the configuration from its "+
 		"platform, and wipe or replace its disk manually. Resumes automatically when the machine is in maintenance mode. Alternatively, "+
 		"shut it down%s", prefix, r.Machine.Name, r.Machine.Record.Resets, r.unwipedDiskAdvice())
 }
@@ -377,6 +391,8 @@ func (r removal) finishUnreachable() step.Decision {
 		return r.WaitForNode()
 	case node.Exists:
 		return r.deleteNode(node)
+	case r.Machine.Role == facts.ControlPlane && r.Machine.Record != nil && !r.Machine.IsKeptOut() && !r.Cluster.Teardown:
+		return r.keepOut("until its disk can be wiped")
 	}
 	return r.Wait(reasons.DiskNotWiped, "%s has been removed from the cluster, but its disk is not wiped because the machine is "+
 		"unreachable (%s). It is reset when it becomes reachable%s", r.Machine.Name, r.Machine.Live.Why(), r.unwipedDiskAdvice())

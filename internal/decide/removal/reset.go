@@ -47,14 +47,13 @@ func (r removal) waitForFact(name, why string) step.Decision {
 		"Resumes automatically when the value can be read. If the error persists, reboot the machine", name, r.Machine.Name, why)
 }
 
-// maxResets limits the resets of a control plane that keeps its configuration. One failure may be transient, but two are unlikely to be.
-// Each attempt adds and removes an etcd member, and holds the cluster lock.
+// maxResets limits the resets of a machine that keeps its configuration. One failure may be transient, but two are unlikely to be. Each
+// attempt delays other removals, and for a control plane it adds and removes an etcd member.
 const maxResets = 2
 
-// isResetLimitReached reports whether a control plane still has its configuration after the maximum number of resets. Workers have no
-// limit, because their resets do not affect etcd.
+// isResetLimitReached reports whether the machine still has its configuration after the maximum number of resets.
 func (r removal) isResetLimitReached() bool {
-	return r.Machine.Role == facts.ControlPlane && r.hasRebootedSinceReset() && r.Machine.Record.Resets >= maxResets
+	return r.hasRebootedSinceReset() && r.Machine.Record.Resets >= maxResets
 }
 
 // hasGivenUp reports whether the provider has stopped resetting the machine.
@@ -71,7 +70,7 @@ func (r removal) hasRebootedSinceReset() bool {
 // during the current boot is not counted again: it never started, or the machine rejoined etcd before it was sent.
 func (r removal) resetRecord() facts.Record {
 	record := r.newRecord(true)
-	record.KeptOut = false // The wait for its local volumes has ended.
+	record.KeptOut = false // The wait for the machine or its local volumes has ended.
 	if r.Machine.Record != nil {
 		record.Member = r.Machine.Record.Member
 	}

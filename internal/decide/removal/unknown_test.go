@@ -30,7 +30,7 @@ var unknownExceptions = []fixture.Exception[struct{}]{
 		Reason:    "A machine that may hold a virtual IP hands it over first. That restarts only its kubelet.",
 		Decisions: []string{"Next"},
 		Facts:     []string{"target Machine.Target"},
-		From:      []string{"act"},
+		From:      []string{"act", "wait Prepared"},
 		To:        []string{"act MoveVirtualIP"},
 	},
 	{

@@ -59,7 +59,7 @@ func CheckReset(m facts.Machine) *guard.Refusal {
 
 // resetField names the place to edit. A topology does not update a TalosMachine that is being deleted.
 func resetField(m facts.Machine, field string) string {
-	if m.Deleting {
+	if m.Deleting && !m.Uncommitted {
 		return "spec.forProvider.reset." + field + " of this TalosMachine"
 	}
 	return "reset." + field + " of the machine or its pool in the topology, or of the TalosMachine if no topology lists it"

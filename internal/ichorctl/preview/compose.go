@@ -39,6 +39,12 @@ func (d *ClusterObjects) compose(t *topology.TalosTopology, before ClusterObject
 		classes[g.Pool] = &groupClass{ClusterObjects: d, before: before, owner: t, group: g, use: d.resolveClass(t, g)}
 	}
 	d.vms = before.existingVMs(t.GetName())
+	for name, v := range d.vms {
+		if m := before.Machines[name]; m != nil && m.IsPreparingRemoval() { // The manifests can still cancel that removal.
+			v.State = topology.ReasonRunning
+			d.vms[name] = v
+		}
+	}
 	o := d.observe(r.Spec, classes, before)
 	o.SpecErr = roster.CheckDuplicates(roster.List(t.Spec))
 	out := settle(o)
@@ -59,8 +65,12 @@ func (d *ClusterObjects) compose(t *topology.TalosTopology, before ClusterObject
 	for _, e := range out.desired {
 		d.addMachine(t, r, e, classes[e.Pool], before)
 	}
-	for name, was := range before.Machines { // The manifests cannot change a removal that is in progress.
-		if v := d.vms[name]; meta.WasDeleted(was) || v.State == topology.ReasonDeleting || (v.effect == ReplacesVM && d.Machines[name] == nil) {
+	for _, name := range slices.Sorted(maps.Keys(before.Machines)) {
+		switch was, v := before.Machines[name], d.vms[name]; {
+		case meta.WasDeleted(was), v.State == topology.ReasonDeleting:
+			d.addNote(name + " is past its point of no return, so its removal finishes regardless of the manifests.")
+			fallthrough
+		case v.effect == ReplacesVM && d.Machines[name] == nil:
 			d.Machines[name], d.wiped[name] = was, false
 		}
 	}
@@ -83,7 +93,7 @@ func (d *ClusterObjects) addFindings(s planner.Spec, out outcome, before Cluster
 }
 
 // observe returns the input of the planner, and compares the VMs with their classes. It assumes a ready cluster without a pause, a window
-// or a repair. Names stand for addresses, because samples share one. Admission refuses real duplicates.
+// or a repair. Names stand for the addresses of VMs and inventory machines, because samples share one.
 func (d *ClusterObjects) observe(s planner.Spec, classes map[string]*groupClass, before ClusterObjects) planner.Observed {
 	o := planner.Observed{
 		Spec: s, Now: future, IsComplete: true, CanComposeCluster: true, Usages: map[string]bool{},
@@ -136,7 +146,10 @@ func (d *ClusterObjects) observeMachines(s planner.Spec, vms map[string]vm) []pl
 			continue
 		}
 		m := roster.Observe(machine, object)
-		if m.At, m.Referenced, m.AwaitsReplacement = machine, true, true; d.isFromFiles {
+		if m.HasVM || slices.ContainsFunc(s.Pools, func(p planner.Pool) bool { return p.Name == m.Pool && p.Inventory != "" }) {
+			m.At = machine
+		}
+		if m.Referenced, m.AwaitsReplacement = true, true; d.isFromFiles {
 			m.Ready, m.Joined, m.HasJoined = isTrue, true, true
 		}
 		m.Deleting = m.Deleting || vms[name].State == topology.ReasonDeleting

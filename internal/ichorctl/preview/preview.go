@@ -14,11 +14,13 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/types"
 
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/talos/pki"
+	"github.com/maesh/provider-ichor/internal/topology/roster"
 	"github.com/maesh/provider-ichor/internal/validation"
 )
 
@@ -41,6 +43,8 @@ const (
 	Joins Effect = "is new"
 	// Wipes means that the manifests remove the machine from the cluster.
 	Wipes Effect = "is drained, removed from the cluster and wiped"
+	// Stays means that the manifests no longer request a removal that has started.
+	Stays Effect = "stays in the cluster, because its removal is canceled"
 	// CreatesVM means that the topology creates a VM, whose machine joins without a separate approval.
 	CreatesVM Effect = "is a new VM"
 	// DeletesVM means that the topology removes the machine and then deletes its VM.
@@ -62,7 +66,7 @@ const (
 )
 
 // membershipEffects lists the effects that add or remove machines, in the order in which they precede all other changes.
-var membershipEffects = []Effect{Wipes, DeletesVM, DeletesUnusedVM, ReplacesVM, MayReplaceVM, Removes, Joins, CreatesVM, Approves}
+var membershipEffects = []Effect{Wipes, DeletesVM, DeletesUnusedVM, ReplacesVM, MayReplaceVM, Stays, Removes, Joins, CreatesVM, Approves}
 
 // A Diff lists the changes that new manifests would make to one cluster.
 type Diff struct {
@@ -124,6 +128,7 @@ func (f *Files) Compare(ctx context.Context, key types.NamespacedName, before Cl
 	if d.Warnings = report.Warnings(); err != nil {
 		return d, err
 	}
+	d.Warnings = append(d.Warnings, removalWarnings(before, after)...)
 	if d.IsNew, d.IsDeleted = before.Cluster == nil && after.Cluster != nil, before.Cluster != nil && after.Cluster == nil; d.IsDeleted {
 		d.Notes = append(
 			d.Notes,
@@ -136,6 +141,22 @@ func (f *Files) Compare(ctx context.Context, key types.NamespacedName, before Cl
 	d.Fields = append(changedClusterFields(before.Cluster, after.Cluster), f.changedEndpointResources(key, before, after)...)
 	d.Changes, err = compareMachines(ctx, before, after, report)
 	return d, err
+}
+
+// removalWarnings warns about the new names in spec.removals that match no machine. Previous files do not show the names of VMs and
+// inventory machines.
+func removalWarnings(before, after ClusterObjects) []string {
+	was, is := cmp.Or(before.Stored, before.topology), after.topology
+	if was == nil || is == nil {
+		return nil
+	}
+	return roster.RemovalWarnings(is.GetName(), was.Spec.Removals, is.Spec.Removals, func(name string) bool {
+		mayHave := func(p topology.Pool) bool {
+			return p.From != nil && strings.HasPrefix(name, is.GetName()+"-"+p.Name+"-")
+		}
+		_, isVM := before.existingVMs(is.GetName())[name]
+		return before.Machines[name] != nil || isVM || (before.isFromFiles && slices.ContainsFunc(was.Spec.Pools, mayHave))
+	})
 }
 
 // selectForm returns the objects with the configuration form of an older Talos version, if the patches are valid only in that form.
@@ -190,7 +211,11 @@ func addChange(all []Change, machine string, c Change) []Change {
 // changesOf returns the change of the VM of a machine, and the change of the machine. Either effect may be empty.
 func changesOf(name string, before, after ClusterObjects) (ofVM, ofMachine Change, err error) {
 	ofVM = Change{Effect: after.vms[name].effect, Diff: after.vms[name].cause}
-	switch was := before.Machines[name]; {
+	was := before.Machines[name]
+	if was != nil && was.IsPreparingRemoval() && after.topology != nil && ofVM.Effect == "" && !after.wiped[name] {
+		ofVM.Effect = Stays
+	}
+	switch {
 	case ofVM.Effect == CreatesVM:
 		ofVM, err = changeOf(name, before, after)
 		ofVM.Effect = CreatesVM

@@ -67,7 +67,7 @@ func (out *outcome) applyMachines(o planner.Observed) []planner.Machine {
 		if out.desired[d.Name] = d.Entry; slices.Contains(out.Requested, d.Name) {
 			continue
 		}
-		if m.Entry, m.Deleting = d.Entry, false; m.Approved {
+		if m.Entry, m.Preparing = d.Entry, false; m.Approved {
 			m.Ready, m.Joined, m.HasJoined = isTrue, true, true
 		}
 		m.Source = planner.Kept

@@ -168,7 +168,7 @@ func machineOf(m *v1alpha1.TalosMachine) Machine {
 
 // activeCondition returns the condition that describes the current activity of a machine. The result has no type if the machine is idle.
 func activeCondition(m *v1alpha1.TalosMachine) xpv2.Condition {
-	if removal := m.GetCondition(v1alpha1.TypeRemoval); m.GetDeletionTimestamp() != nil && removal.Reason != "" {
+	if removal := m.GetCondition(v1alpha1.TypeRemoval); m.IsLeaving() && removal.Reason != "" {
 		return removal
 	}
 	for _, t := range []xpv2.ConditionType{v1alpha1.TypeReachable, v1alpha1.TypeConfigApplied, xpv2.TypeReady} {
@@ -184,7 +184,7 @@ func activeCondition(m *v1alpha1.TalosMachine) xpv2.Condition {
 
 // awaitsWorkloads reports whether the requested removal of a machine waits for its local volumes.
 func awaitsWorkloads(m *v1alpha1.TalosMachine) bool {
-	kind, isRequested := v1alpha1.TypeRemoval, m.GetDeletionTimestamp() != nil
+	kind, isRequested := v1alpha1.TypeRemoval, m.IsLeaving()
 	if !isRequested {
 		kind, isRequested = v1alpha1.TypeRemovable, m.GetAnnotations()[topology.AnnotationCheckVolumes] == topology.CheckRequested
 	}

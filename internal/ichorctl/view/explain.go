@@ -150,7 +150,7 @@ func (c *chain) findBlocker(cluster string, status Link) (string, reasons.Reason
 
 // cannotJoin reports whether a control plane is running, but cannot become an etcd member.
 func cannotJoin(m *v1alpha1.TalosMachine) bool {
-	return m.IsVoteless() && m.Status.AtProvider.Etcd.Blocked && m.GetDeletionTimestamp() == nil
+	return m.IsVoteless() && m.Status.AtProvider.Etcd.Blocked && !m.IsLeaving()
 }
 
 // hasUnhealthyMember reports whether a control plane may be an etcd voter that is not healthy.
@@ -198,7 +198,7 @@ func (c *chain) findJoiningOrLeaving(cluster string) (string, reasons.Reason) {
 		return object, why
 	}
 	return c.findControlPlane(cluster, func(m *v1alpha1.TalosMachine) bool {
-		return m.GetDeletionTimestamp() != nil || !isTrue(m.GetCondition(xpv2.TypeReady))
+		return m.IsLeaving() || !isTrue(m.GetCondition(xpv2.TypeReady))
 	})
 }
 

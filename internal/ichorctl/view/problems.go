@@ -20,7 +20,7 @@ var transientReasons = []xpv2.ConditionReason{
 	reasons.AwaitingMachines, reasons.ClusterTransitioning, reasons.WaitingForLock, reasons.WaitingForVolumes, reasons.WaitingForAbsence,
 	reasons.MachineBusy, reasons.WaitingForReset, reasons.AwaitingWorkers, reasons.AwaitingOtherMachines, reasons.OutcomeUnknown,
 	reasons.MoveVirtualIP, reasons.WaitingForAPIServer, reasons.MemberJoining, reasons.WaitingForCapacity, reasons.WaitingForWorkloads,
-	xpv2.ReasonCreating, xpv2.ReasonDeleting, xpv2.ReasonUnavailable,
+	reasons.PreparingRemoval, reasons.Prepared, xpv2.ReasonCreating, xpv2.ReasonDeleting, xpv2.ReasonUnavailable,
 }
 
 // needsIntervention reports whether a condition requires manual action.

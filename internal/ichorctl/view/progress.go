@@ -32,6 +32,7 @@ var parentSteps = map[string]string{
 	reasons.DrainBlocked:       reasons.Drain,
 	reasons.WaitingForVolumes:  reasons.Drain,
 	reasons.Held:               reasons.Drain,
+	reasons.Prepared:           reasons.Drain,
 	reasons.MoveVirtualIP:      reasons.MoveLeadership,
 	reasons.RemoveMember:       reasons.LeaveEtcd,
 	reasons.WaitingForAbsence:  reasons.LeaveEtcd,
@@ -46,7 +47,7 @@ var parentSteps = map[string]string{
 // removalOf returns the removal progress of a machine, or nil if the machine is not being removed.
 func removalOf(m *v1alpha1.TalosMachine) *Removal {
 	cond := m.GetCondition(v1alpha1.TypeRemoval)
-	if m.GetDeletionTimestamp() == nil || cond.Reason == "" {
+	if !m.IsLeaving() || cond.Reason == "" {
 		return nil
 	}
 	at := cmp.Or(m.Status.AtProvider.Removal, &v1alpha1.RemovalObservation{Step: string(cond.Reason), Since: cond.LastTransitionTime})
@@ -69,7 +70,7 @@ func removalOf(m *v1alpha1.TalosMachine) *Removal {
 // removed.
 func removableOf(m *v1alpha1.TalosMachine) *Plan {
 	cond := m.GetCondition(v1alpha1.TypeRemovable)
-	if cond.Reason == "" || m.GetDeletionTimestamp() != nil {
+	if cond.Reason == "" || m.IsLeaving() {
 		return nil
 	}
 	p := &Plan{Verdict: v1alpha1.PlanBlocked, Reason: string(cond.Reason), Message: cond.Message}

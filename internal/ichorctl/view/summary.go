@@ -45,7 +45,7 @@ func summarizeMachine(m *v1alpha1.TalosMachine) Link {
 	switch {
 	case len(m.Status.Conditions) == 0:
 		return Link{Object: object, Message: messageNotReconciled}
-	case !m.Spec.ForProvider.Approved && m.GetDeletionTimestamp() == nil:
+	case !m.Spec.ForProvider.Approved && !m.IsLeaving():
 		if VMResource(m) != "" {
 			return Link{Object: object, Reason: reasons.AwaitingApproval, Message: "The topology approves the machine automatically when " +
 				"the Usage that protects its VM is ready"}
@@ -53,7 +53,7 @@ func summarizeMachine(m *v1alpha1.TalosMachine) Link {
 		return Link{Object: object, Reason: reasons.AwaitingApproval, Message: "The machine is not configured until you approve it"}
 	case active.Type == "" && synced.Status == corev1.ConditionFalse:
 		active = synced
-	case active.Type == "" && m.GetDeletionTimestamp() != nil:
+	case active.Type == "" && m.IsLeaving():
 		return Link{
 			Object:  object,
 			Reason:  string(xpv2.ReasonDeleting),

@@ -44,7 +44,7 @@ var all = [][]story{
 	approvalStories, operationStories, restoreStories, rotationStories, policyStories, recoveryStories, evictionStories,
 	rollbackStories, limitStories, hardwareStories, factoryStories, disposableStories, classStories, vmStories, classAdmissionStories,
 	replacementStories, failedChangeStories, volumeStories, imageStories, installedStories, selfManagedStories, settingStories,
-	migrationStories, outdatedStories, backupStories, localVolumeStories, healthStories, operatorStories,
+	migrationStories, outdatedStories, backupStories, localVolumeStories, healthStories, operatorStories, revertStories,
 }
 
 func TestMain(m *testing.M) {
@@ -177,6 +177,10 @@ func ofCluster(t xpv2.ConditionType) func(w *world) string {
 
 func gone(name string) func(w *world) bool {
 	return func(w *world) bool { return w.machine(name) == nil }
+}
+
+func isLeaving(name string) func(w *world) bool {
+	return func(w *world) bool { return w.machine(name).IsLeaving() }
 }
 
 func clusterHas(t xpv2.ConditionType) func(w *world) bool {

@@ -76,7 +76,7 @@ var healthStories = []story{
 			w.runAgent(func(b *box) bool { return b.Hostname() == cluster+"-more-2" })
 			w.resizeClass("broken")
 			w.wait(20)
-			if w.vm(firstVM) == nil || w.machine(cluster+"-"+firstVM).GetDeletionTimestamp() != nil {
+			if w.vm(firstVM) == nil || w.machine(cluster+"-"+firstVM).IsLeaving() {
 				w.t.Errorf("%s was removed", firstVM)
 			}
 		},

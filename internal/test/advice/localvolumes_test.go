@@ -193,7 +193,7 @@ func TestShortOutageStartsNoRemoval(t *testing.T) {
 	w.resizeClass("large")
 	w.wait(20)
 	w.powerOff(firstVM)
-	if w.wait(12); w.machine(cluster+"-"+firstVM).GetDeletionTimestamp() != nil {
+	if w.wait(12); w.machine(cluster + "-" + firstVM).IsLeaving() {
 		t.Errorf("the removal has started\n%s", w.state())
 	}
 }

@@ -159,8 +159,7 @@ var outdatedStories = []story{
 			func(w *world) { w.annotate(poolWorker, holding, "copying data"); w.removals("w-1") },
 			func(w *world) {
 				w.removals()
-				w.orphan(poolWorker)
-				w.await("the TalosMachine is created again", ready(poolWorker))
+				w.await("the removal is canceled", ready(poolWorker))
 			}),
 		ways: []follow{{words: acceptAdvice, do: func(w *world, _ string) {
 			w.letGo(poolWorker)

@@ -226,6 +226,10 @@ var removalStories = []story{
 		},
 	},
 	{
+		name: "WorkerKeptOut", begin: worker(func(w *world) { w.box("w-1").SurvivesReset = true }), told: removalOf("w-1"), ends: gone("w-1"),
+		ways: []follow{{words: "after 2 resets. Either its disk is failing", do: func(w *world, _ string) { w.wipe("w-1") }}},
+	},
+	{
 		name: "SilentAndNameless",
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
@@ -465,10 +469,10 @@ var lockStories = []story{
 
 func syncedOf(name string) func(w *world) string { return condition(name, xpv2.TypeSynced) }
 
-// resumed is a removal that had begun when the object of the machine was restored from a backup.
+// resumed is a removal that was past its point of no return when the object of the machine was restored from a backup.
 func resumed(w *world) {
-	worker(func(w *world) { w.run("w-1", "bare", func(p *corev1.Pod) { p.OwnerReferences = nil }) })(w)
-	w.await("w-1 is cordoned", func(w *world) bool { return w.Node("w-1").Spec.Unschedulable })
+	worker(nil)(w)
+	w.dies("w-1", resetting)
 	w.restored(w.machine("w-1"))
 }
 
@@ -478,13 +482,13 @@ var lateStories = []story{
 		name: "Resumed", begin: resumed, told: readyOf("w-1"),
 		ends: func(w *world) bool { return w.box("w-1").Stage == maintenance && w.Node("w-1") == nil },
 		ways: []follow{{words: "see the Removal condition for its progress", do: func(w *world, _ string) {
-			w.await("Removal says what it waits for", func(w *world) bool { return strings.Contains(removalOf("w-1")(w), "bare") })
-			w.deletePod("bare")
+			w.await("Removal says what it waits for", func(w *world) bool { return strings.Contains(removalOf("w-1")(w), "unreachable") })
+			w.wipe("w-1")
 		}}},
 	},
 	{
 		name:  "ObjectStays",
-		begin: func(w *world) { resumed(w); w.deletePod("bare") },
+		begin: func(w *world) { resumed(w); w.wipe("w-1") },
 		told:  readyOf("w-1"), ends: gone("w-1"),
 		ways: []follow{{words: "If this object remains, delete it",
 			do: func(w *world, _ string) { w.kubectlDelete(w.machine("w-1")) }}},

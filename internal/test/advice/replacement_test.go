@@ -146,14 +146,14 @@ func TestRollingReplacementKeepsUnreachableVoter(t *testing.T) {
 	}
 }
 
-// TestRecoveredControlPlaneWaitsForItsReplacement lets the old machine return after the topology has deleted its TalosMachine.
+// TestRecoveredControlPlaneWaitsForItsReplacement lets the old machine return after the topology has started its removal.
 func TestRecoveredControlPlaneWaitsForItsReplacement(t *testing.T) {
 	w := newWorld(t)
 	withDeadCP2(w)
 	w.replaceListed("cp-2")
 	w.box("new-cp-2").StuckIn = booting
 	w.annotate(cluster+"-cp-2", holding, "a user checks the machine")
-	w.await("cp-2 is deleted", func(w *world) bool { return w.machine(cluster+"-cp-2").GetDeletionTimestamp() != nil })
+	w.await("the removal of cp-2 has started", isLeaving(cluster+"-cp-2"))
 	powerOnCP2(w, "")
 	w.await("cp-2 has recovered", healthyVoters(3))
 	w.letGo(cluster + "-cp-2")
@@ -342,7 +342,7 @@ var replacementStories = []story{
 	},
 }
 
-// TestRemovalThatWaitsForAnother covers a dropped machine that the provider removes only after a control plane.
+// TestRemovalThatWaitsForAnother covers a leaving machine that the provider removes only after a control plane.
 func TestRemovalThatWaitsForAnother(t *testing.T) {
 	addFourth := func(w *world) {
 		w.topology.Spec.ControlPlanes.Machines = append(w.topology.Spec.ControlPlanes.Machines, w.listed("cp-4"))
@@ -368,7 +368,7 @@ func TestRemovalThatWaitsForAnother(t *testing.T) {
 			w.annotate(first, holding, "later")
 			tc.before(w)
 			w.removals(tc.first)
-			w.await(first+" is dropped", func(w *world) bool { return w.machine(first).GetDeletionTimestamp() != nil })
+			w.await("the removal of "+first+" has started", isLeaving(first))
 			tc.during(w)
 			w.removals(tc.first, tc.second)
 			w.editMachine(first, func(m *v1alpha1.TalosMachine) { delete(m.Annotations, holding) })

@@ -130,7 +130,9 @@ func (w *world) apply(name string, s *structpb.Struct) {
 	if annotations == nil {
 		annotations = map[string]string{}
 	}
-	for _, owned := range []string{v1alpha1.AnnotationAllowDelete, topologyv1.AnnotationCheckVolumes, topologyv1.AnnotationReplaces} {
+	for _, owned := range []string{
+		v1alpha1.AnnotationAllowDelete, v1alpha1.AnnotationPrepareRemoval, topologyv1.AnnotationCheckVolumes, topologyv1.AnnotationReplaces,
+	} {
 		delete(annotations, owned)
 	}
 	for key, value := range want.GetAnnotations() {

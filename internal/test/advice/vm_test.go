@@ -256,7 +256,7 @@ var vmStories = []story{
 			w.topology.Spec.ControlPlanes.From, w.topology.Spec.ControlPlanes.Count = &topologyv1.ClassSource{Class: className}, 3
 			w.await("the control planes have joined", ready(cluster+"-cp-2", cluster+"-cp-3"))
 			w.removals("cp-3")
-			w.await("cp-3 is deleted", func(w *world) bool { return w.machine(cluster+"-cp-3").GetDeletionTimestamp() != nil })
+			w.await("the removal of cp-3 has started", isLeaving(cluster+"-cp-3"))
 			w.lost(w.machine(cluster + "-cp-3"))
 			w.topology.SetAnnotations(map[string]string{topologyv1.AnnotationDeleteVMs: "cp-3"})
 		}),

@@ -296,7 +296,7 @@ func rolloutSamples() map[string]sample {
 		{cluster, "Ready", []xpv2.ConditionReason{"EtcdSplit", reasons.EtcdAlarm, reasons.PKIMissing}},
 		{machine, "ConfigApplied", []xpv2.ConditionReason{reasons.Reverted, reasons.RolledBack, "RolloutStopped", reasons.MachineNotAllowed}},
 		{machine, "ConfigApplied", []xpv2.ConditionReason{reasons.KeyNotEnrolled, reasons.LastKeyFailed}},
-		{machine, "Ready", []xpv2.ConditionReason{reasons.DiskLost, reasons.InstallStalled}},
+		{machine, "Ready", []xpv2.ConditionReason{reasons.DiskLost, reasons.InstallStalled, reasons.ReturnedUnwiped}},
 	} {
 		for _, reason := range failure.reasons {
 			o := with(failure.kind, no(failure.condition, reason, "cp-2"))

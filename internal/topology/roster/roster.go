@@ -8,6 +8,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -171,4 +172,19 @@ func CheckDuplicates(machines []Machine) error {
 		names[m.Name] = true
 	}
 	return nil
+}
+
+// RemovalWarnings returns a warning for each name that an edit adds to spec.removals, if it matches no machine. exists takes an object name.
+func RemovalWarnings(cluster string, before, now []string, exists func(string) bool) (all []string) {
+	for _, name := range now {
+		if slices.Contains(before, name) || exists(cluster+"-"+name) {
+			continue
+		}
+		warning := fmt.Sprintf("spec.removals has %q, which is not a machine of the topology, so nothing is removed", name)
+		if short, hasPrefix := strings.CutPrefix(name, cluster+"-"); hasPrefix && exists(name) {
+			warning += fmt.Sprintf(". The name of that machine within the topology is %q", short)
+		}
+		all = append(all, warning)
+	}
+	return all
 }

@@ -96,7 +96,7 @@ func SetSurveyed(mg *v1alpha1.TalosMachine, f facts.Cluster, now time.Time) {
 	if m.Role == facts.ControlPlane {
 		setEtcdStatus(mg, m, f, now)
 	}
-	if !meta.WasDeleted(mg) {
+	if !mg.IsLeaving() {
 		MarkRemovable(mg, f, m)
 	}
 }

@@ -31,7 +31,7 @@ func orphanCommand(object string) string {
 		`["Observe","Create","Update","LateInitialize"]}}`
 }
 
-// cancelRemoval scales the pool down by mistake while a budget blocks the drain, and then follows the manual.
+// cancelRemoval scales the pool down by mistake while a budget blocks the drain, and then reverts the edit.
 func (c *classRun) cancelRemoval(ctx context.Context) error {
 	worker, err := c.findWorker(ctx)
 	if err != nil {
@@ -53,9 +53,7 @@ func (c *classRun) cancelRemoval(ctx context.Context) error {
 		func() error { _, err := budgets.Create(ctx, budget, metav1.CreateOptions{}); return err },
 		func() error { return c.resize(ctx, c.controlPlanes, 0) },
 		func() error { return c.await(ctx, "the drain is blocked", isBlocked) },
-		func() error { return c.resizeWithSurge(ctx, 1) },
-		func() error { return c.kubectlAll(ctx, orphanCommand("talosmachine/"+worker.GetName())) },
-		func() error { return c.await(ctx, "the machine has a new TalosMachine", c.isManaged(worker.GetName())) },
+		func() error { return c.resize(ctx, c.controlPlanes, 1) },
 		func() error { return c.awaitSizeAndPods(ctx) },
 		func() error { return budgets.Delete(ctx, budget.Name, metav1.DeleteOptions{}) },
 	)
@@ -68,16 +66,6 @@ func (c *classRun) cancelRemoval(ctx context.Context) error {
 		return fmt.Errorf("the worker has the VM %s instead of %s, or its Node is cordoned", now.GetName(), worker.GetName())
 	}
 	return err
-}
-
-func (c *classRun) isManaged(name string) func(context.Context) error {
-	return func(ctx context.Context) error {
-		m := &v1alpha1.TalosMachine{}
-		if err := c.object(ctx, name, m); err != nil || m.GetDeletionTimestamp() == nil {
-			return err
-		}
-		return errors.New("the TalosMachine is being deleted")
-	}
 }
 
 // importedSecret has the PKI after a handover.
