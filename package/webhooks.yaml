@@ -56,6 +56,18 @@ webhooks:
       service: {name: provider-ichor, namespace: crossplane-system, path: /validate-ichor-maesh-dev-v1alpha1-talosoperation}
     rules:
       - {apiGroups: [ichor.maesh.dev], apiVersions: [v1alpha1], operations: [CREATE], resources: [talosoperations], scope: Namespaced}
+  - name: cancel.talosoperations.ichor.maesh.dev
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Ignore
+    timeoutSeconds: 10
+    clientConfig:
+      service: {name: provider-ichor, namespace: crossplane-system, path: /validate-ichor-maesh-dev-v1alpha1-talosoperation}
+    rules:
+      - {apiGroups: [ichor.maesh.dev], apiVersions: [v1alpha1], operations: [UPDATE, DELETE], resources: [talosoperations], scope: Namespaced}
+    matchConditions:
+      - name: cancels-a-rotation
+        expression: oldObject.spec.kind == 'RotateCA' && (object == null || object.spec.?cancel != oldObject.spec.?cancel)
   - name: write.talosmachineclasses.ichor.maesh.dev
     admissionReviewVersions: [v1]
     sideEffects: None

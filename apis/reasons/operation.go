@@ -32,6 +32,10 @@ const (
 	SnapshotAmbiguous = "SnapshotAmbiguous"
 	// SnapshotUnusable means that the snapshot is missing or corrupt, belongs to another cluster, or cannot be decrypted.
 	SnapshotUnusable = "SnapshotUnusable"
+	// NotConfirmed means that an operation which destroys data waits until you set spec.confirm.
+	NotConfirmed = "NotConfirmed"
+	// NotCancelable means that a CA rotation has started, so it can be neither canceled nor deleted.
+	NotCancelable = "NotCancelable"
 	// NotAcknowledged means that spec.restore.clusterID does not match the ID of the cluster.
 	NotAcknowledged = "NotAcknowledged"
 	// EtcdServes means that etcd has quorum, and that the operation names no snapshot or names the snapshot that was already restored.

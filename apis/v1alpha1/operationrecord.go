@@ -1,6 +1,8 @@
 package v1alpha1
 
 import (
+	"fmt"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
@@ -9,6 +11,8 @@ import (
 type OperationRecord struct {
 	// Turns lists the progress on each machine, in the order in which the machines were started.
 	Turns []OperationTurn `json:"turns,omitempty"`
+	// Targets identifies the machines that a Reset or Reinstall selected when it was created, by their pinned UUID or else their name.
+	Targets []string `json:"targets,omitempty"`
 	// Snapshot describes the snapshot that the operation stored.
 	Snapshot *SnapshotObservation `json:"snapshot,omitempty"`
 	// Asked is true once the operation has requested new credentials from the TalosCluster.
@@ -64,6 +68,17 @@ func (o *TalosOperation) SetOperationRecord(r OperationRecord) error {
 	return setRecord(o, AnnotationOperationRecord, r)
 }
 
+// ConfirmationPatch returns the merge patch that confirms an existing operation.
+func (o *TalosOperation) ConfirmationPatch() []byte {
+	return fmt.Appendf(nil, `{"spec":{"confirm":%q}}`, o.GetUID())
+}
+
+// IsRotating reports whether the operation has started a CA rotation and has not finished.
+func (o *TalosOperation) IsRotating() bool {
+	r, err := o.OperationRecord()
+	return err == nil && r.Replaces != "" && r.Phase == ""
+}
+
 // Turn returns the progress on the named machine, or nil if the operation has not started on it.
 func (r *OperationRecord) Turn(machine string) *OperationTurn {
 	for i := range r.Turns {
@@ -72,4 +87,10 @@ func (r *OperationRecord) Turn(machine string) *OperationTurn {
 		}
 	}
 	return nil
+}
+
+// RestoreOperationName returns the name of the operation with which the provider starts a cluster from spec.forProvider.restoreFrom. It
+// includes the UID, because the operation of an earlier cluster with the same name may still exist.
+func (c *TalosCluster) RestoreOperationName() string {
+	return fmt.Sprintf("%s-restore-%.8s", c.GetName(), c.GetUID())
 }

@@ -47,6 +47,11 @@ func (k OperationKind) Disturbs() bool {
 	return k != OperationSnapshot && k != OperationRenewCredentials
 }
 
+// Destroys reports whether an operation of this kind destroys data, and therefore needs a confirmation.
+func (k OperationKind) Destroys() bool {
+	return k == OperationReset || k == OperationReinstall || k == OperationRestore
+}
+
 // OperationTargets select the machines of an operation.
 // +kubebuilder:validation:XValidation:rule="(has(self.machines) ? 1 : 0) + (has(self.role) ? 1 : 0) + (has(self.selector) ? 1 : 0) == 1",message="set exactly one of machines, role and selector"
 type OperationTargets struct {
@@ -62,13 +67,13 @@ type OperationTargets struct {
 	// +optional
 	Role MachineRole `json:"role,omitempty"`
 
-	// Selector selects the TalosMachines of the cluster by label. Machines that start to match before the operation finishes are included.
+	// Selector selects the TalosMachines of the cluster by label.
 	// +optional
 	Selector *metav1.LabelSelector `json:"selector,omitempty"`
 }
 
-// A TalosOperationSpec defines a one-time operation. It is immutable, except that you can change paused, set cancel and add names to
-// restore.lost.
+// A TalosOperationSpec defines a one-time operation. It is immutable, except that you can change paused and confirm, set cancel and add
+// names to restore.lost.
 // +kubebuilder:validation:XValidation:rule="self.kind == oldSelf.kind && self.clusterRef == oldSelf.clusterRef && has(self.targets) == has(oldSelf.targets) && (!has(self.targets) || self.targets == oldSelf.targets) && has(self.snapshot) == has(oldSelf.snapshot) && (!has(self.snapshot) || self.snapshot == oldSelf.snapshot) && has(self.restore) == has(oldSelf.restore) && has(self.authority) == has(oldSelf.authority) && (!has(self.authority) || self.authority == oldSelf.authority)",message="spec.kind, spec.clusterRef, spec.targets, spec.snapshot, spec.restore and spec.authority cannot be changed: create another operation"
 // +kubebuilder:validation:XValidation:rule="has(self.ttlSecondsAfterFinished) == has(oldSelf.ttlSecondsAfterFinished) && (!has(self.ttlSecondsAfterFinished) || self.ttlSecondsAfterFinished == oldSelf.ttlSecondsAfterFinished) && has(self.activeDeadlineSeconds) == has(oldSelf.activeDeadlineSeconds) && (!has(self.activeDeadlineSeconds) || self.activeDeadlineSeconds == oldSelf.activeDeadlineSeconds)",message="activeDeadlineSeconds and ttlSecondsAfterFinished cannot be changed"
 // +kubebuilder:validation:XValidation:rule="!has(oldSelf.cancel) || !oldSelf.cancel || (has(self.cancel) && self.cancel)",message="cancel cannot be unset: create another operation"
@@ -104,6 +109,7 @@ type TalosOperationSpec struct {
 	// Targets selects the machines. Set exactly one of machines, role and selector. Control plane nodes are processed first, one at a time,
 	// with the etcd leader last. One worker follows, then the other workers in parallel, up to rollout.maxUnavailable of the TalosCluster.
 	// Not allowed for EtcdSnapshot, EtcdRestore, RenewCredentials and RotateCA; required for all other kinds. Immutable.
+	// A Reset or Reinstall selects its machines once, and lists them in status.plan.targets. Other kinds include machines that match later.
 	// +optional
 	Targets OperationTargets `json:"targets,omitzero"`
 
@@ -128,14 +134,20 @@ type TalosOperationSpec struct {
 	// +optional
 	Authority Authority `json:"authority,omitempty"`
 
+	// Confirm starts a Reset, Reinstall or EtcdRestore. Review status.plan, and then set it to metadata.uid of this operation. An operation
+	// with any other value is rejected, so a manifest that is applied again destroys nothing. Other kinds ignore it.
+	// +optional
+	// +kubebuilder:validation:MaxLength=128
+	Confirm string `json:"confirm,omitempty"`
+
 	// Paused stops the operation from starting on further machines. A machine that is already restarting or shutting down is completed
 	// first. For a machine that was only being prepared, the provider reverts its changes, such as the cordon. Default: false.
 	// +optional
 	Paused bool `json:"paused,omitempty"`
 
 	// Cancel ends the operation permanently and cannot be unset. The provider waits up to five minutes for a machine that is restarting. If
-	// the machine has not recovered by then, the cluster lock is released and its Node stays cordoned until the machine is healthy. Default:
-	// false.
+	// the machine has not recovered by then, the cluster lock is released and its Node stays cordoned until the machine is healthy. A CA
+	// rotation that has started cannot be canceled. Default: false.
 	// +optional
 	Cancel bool `json:"cancel,omitempty"`
 
@@ -248,6 +260,10 @@ type OperationPlan struct {
 	// WayOut describes how to unblock the operation.
 	// +optional
 	WayOut string `json:"wayOut,omitempty"`
+	// Targets lists the machines that a Reset or Reinstall has selected.
+	// +optional
+	// +listType=atomic
+	Targets []string `json:"targets,omitempty"`
 	// Steps lists the steps that the provider performs for each machine, in order.
 	// +optional
 	// +listType=atomic
@@ -272,6 +288,9 @@ type OperationTurn struct {
 	// ready pod on the Node, and `api-port` if its API server accepted direct connections. `*` means that they were unknown, so all count.
 	// +optional
 	WorkedBefore string `json:"workedBefore,omitempty"`
+	// Acknowledged is true once the machine has accepted the call of a shutdown, a reset or a rollback.
+	// +optional
+	Acknowledged bool `json:"acknowledged,omitempty"`
 	// Began is when the operation started on this machine.
 	Began metav1.Time `json:"began"`
 	// Ended is when the machine was observed to be healthy again, or powered off. It is unset until then.

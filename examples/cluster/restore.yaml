@@ -1,5 +1,6 @@
 # Restores etcd after quorum loss, and wipes the etcd and pod data of the control planes. It needs a snapshot store: see snapshots.yaml.
 # Every control plane must be reachable, or be listed in lost because it is destroyed or permanently off.
+# The operation starts when you set spec.confirm to the value in status.plan.wayOut.
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosOperation
 metadata:

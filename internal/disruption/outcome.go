@@ -184,7 +184,8 @@ func WaitsForLock(cluster string, he *clusterlock.HeldError) string {
 		return fmt.Sprintf("The maximum number of workers (%d) is already being updated. Resumes automatically when one of them finishes",
 			he.Limit)
 	}
-	if !slices.Contains([]string{v1alpha1.TalosMachineKind, v1alpha1.TalosClusterKind, v1alpha1.TalosOperationKind}, he.Holder.Kind) {
+	own := []string{v1alpha1.TalosMachineKind, v1alpha1.TalosClusterKind, v1alpha1.TalosOperationKind}
+	if he.Holder != (clusterlock.Holder{}) && !slices.Contains(own, he.Holder.Kind) {
 		return conditions.Sentence(
 			he,
 		) + fmt.Sprintf(

@@ -58,6 +58,10 @@ func (r *Runner) Run(ctx context.Context, w Work, wf Workflow) (step.Outcome, er
 	w.shared = w.MaxConcurrent > 0 || (mine != nil && mine.Shared)
 	lock, o, err := r.acquire(ctx, w, wf, now)
 	if lock == nil {
+		// Work that waits for anything but the lock must not keep its place in the queue, or the work that it waits for could not start.
+		if _, isQueued := errors.AsType[*clusterlock.HeldError](o.Cause); !isQueued && o.Result != step.Failed && now.IsWaiting(w.By) {
+			err = cmp.Or(err, r.locks.Withdraw(ctx, w.Cluster, w.By))
+		}
 		return o, err
 	}
 	o, err = r.runLocked(ctx, w, wf, lock, mine != nil)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	decide "github.com/maesh/provider-ichor/internal/decide/operation"
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
 
@@ -35,7 +36,8 @@ func (c *Call) newOperationCommand() *cobra.Command {
 			"resumed",
 			func(s *v1alpha1.TalosOperationSpec) { s.Paused = false }),
 		c.newOperationEditCommand("cancel", "Cancel an operation permanently",
-			"Machines in progress finish first, and completed machines are not reverted. You cannot resume a canceled operation.",
+			"Machines in progress finish first, and completed machines are not reverted. You cannot resume a canceled operation.\n"+
+				"A CA rotation that has started cannot be canceled.",
 			"canceled. Machines in progress finish first, and completed machines are not reverted",
 			func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true }),
 	)
@@ -60,7 +62,9 @@ func (c *Call) newOperationEditCommand(verb, short, effects, done string, edit f
 				if o.Status.FinishedAt != nil {
 					return fmt.Errorf("%s has already finished (%s); %w", displayName(o), o.Status.Phase, errUnchanged)
 				}
-				edit(&o.Spec)
+				if edit(&o.Spec); verb == "cancel" && o.IsRotating() {
+					return decide.RefuseCancel(o.GetName())
+				}
 				return nil
 			}); err != nil {
 				return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -113,6 +114,9 @@ func (c *Call) createOperation(ctx context.Context, a *runOptions) error {
 	if o.Spec, err = a.spec(k, of); err != nil {
 		return err
 	}
+	if err := c.nameTargets(ctx, o); err != nil {
+		return err
+	}
 	if err := c.previewOperation(ctx, o, of); err != nil {
 		return err
 	}
@@ -128,11 +132,37 @@ func (c *Call) createOperation(ctx context.Context, a *runOptions) error {
 	if err := kube.Create(ctx, o); err != nil {
 		return wrapForbidden(err, "create", operation, ns)
 	}
+	if k.Destroys() {
+		if err := kube.Patch(ctx, o, client.RawPatch(types.MergePatchType, o.ConfirmationPatch())); err != nil {
+			return fmt.Errorf("%s was created, but does not start: %w", displayName(o), wrapForbidden(err, "patch", operation, ns))
+		}
+	}
 	fmt.Fprintf(c.Out, "%s was created. To check progress, run: %s explain %[1]s\n", displayName(o), c.Name)
 	if !a.wait {
 		return nil
 	}
 	return c.waitForGoal(ctx, o, succeeded, a.timeout)
+}
+
+// nameTargets replaces the role or the selector of an operation that destroys data with the machines that match now. The confirmation
+// then covers only the machines in the plan.
+func (c *Call) nameTargets(ctx context.Context, o *v1alpha1.TalosOperation) error {
+	if t := o.Spec.Targets; !o.Spec.Kind.Destroys() || len(t.Machines) > 0 || (t.Role == "") == (t.Selector == nil) {
+		return nil // The API server refuses an invalid combination.
+	}
+	all := &v1alpha1.TalosMachineList{}
+	if err := c.kube.List(ctx, all, client.InNamespace(o.GetNamespace())); err != nil {
+		return wrapForbidden(err, "list", machine, o.GetNamespace())
+	}
+	targets, _, err := spec.Targets(o, all.Items)
+	if err == nil && len(targets) == 0 {
+		err = fmt.Errorf("no machine of cluster %q matches --role or --selector", o.Spec.ClusterRef.Name)
+	}
+	o.Spec.Targets = v1alpha1.OperationTargets{}
+	for _, m := range targets {
+		o.Spec.Targets.Machines = append(o.Spec.Targets.Machines, m.GetName())
+	}
+	return err
 }
 
 // previewOperation prints the plan of an operation before it is created. It returns an error only if the operation could never run. The

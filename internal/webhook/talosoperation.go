@@ -44,7 +44,7 @@ func (v *operationValidator) ValidateCreate(ctx context.Context, op *v1alpha1.Ta
 	if err != nil {
 		return nil, err
 	}
-	if err := checkRecordSize(targets); err != nil {
+	if err := checkRecordSize(op.Spec.Kind, targets); err != nil {
 		return nil, err
 	}
 	requested := operation.Operation{Missing: missing, Down: spec.Steps[op.Spec.Kind]}
@@ -64,15 +64,18 @@ func (v *operationValidator) ValidateCreate(ctx context.Context, op *v1alpha1.Ta
 const (
 	// maxRecordSize leaves 16 KiB of the 256 KiB that Kubernetes allows for the annotations of an object.
 	maxRecordSize = 240 << 10
-	// entrySize is the size of the record of one finished machine, without its name.
-	entrySize = 170
+	// entrySize is the size of the record of one finished machine, without its name. Kinds other than Reboot can add targetSize.
+	entrySize, targetSize = 170, 80
 )
 
 // checkRecordSize rejects an operation whose progress would not fit into its annotation. It would stop halfway and could keep the lock.
-func checkRecordSize(targets []*v1alpha1.TalosMachine) error {
-	size := 0
+func checkRecordSize(kind v1alpha1.OperationKind, targets []*v1alpha1.TalosMachine) error {
+	size, each := 0, entrySize
+	if kind != v1alpha1.OperationReboot {
+		each += targetSize
+	}
 	for i, m := range targets {
-		if size += entrySize + len(m.GetName()); size > maxRecordSize {
+		if size += each + len(m.GetName()); size > maxRecordSize {
 			return fmt.Errorf("the operation targets %d machines, but its progress record can only hold %d (%d KiB). Split it into several "+
 				"operations",
 				len(targets), i, maxRecordSize>>10)
@@ -81,12 +84,18 @@ func checkRecordSize(targets []*v1alpha1.TalosMachine) error {
 	return nil
 }
 
-// ValidateUpdate admits every update. The CRD schema enforces the immutable fields.
-func (*operationValidator) ValidateUpdate(context.Context, *v1alpha1.TalosOperation, *v1alpha1.TalosOperation) (admission.Warnings, error) {
+// ValidateUpdate rejects a cancellation that would have no effect. The CRD schema enforces the immutable fields.
+func (*operationValidator) ValidateUpdate(_ context.Context, before, op *v1alpha1.TalosOperation) (admission.Warnings, error) {
+	if op.Spec.Cancel && !before.Spec.Cancel && before.IsRotating() {
+		return nil, refusalError(operation.RefuseCancel(op.GetName()))
+	}
 	return nil, nil
 }
 
-// ValidateDelete admits every deletion. The object remains until the current machine has finished.
-func (*operationValidator) ValidateDelete(context.Context, *v1alpha1.TalosOperation) (admission.Warnings, error) {
+// ValidateDelete rejects a deletion that would not end the operation. Otherwise the object remains until the current machine has finished.
+func (*operationValidator) ValidateDelete(_ context.Context, op *v1alpha1.TalosOperation) (admission.Warnings, error) {
+	if op.GetDeletionTimestamp() == nil && op.IsRotating() {
+		return nil, refusalError(operation.RefuseCancel(op.GetName()))
+	}
 	return nil, nil
 }

@@ -109,8 +109,7 @@ func (e *external) bootstrapTask(c *v1alpha1.TalosCluster, d step.Decision) task
 // bootstrapFromSnapshot creates an EtcdRestore operation that starts etcd from a snapshot. It never also bootstraps an empty etcd.
 func (e *external) bootstrapFromSnapshot(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 	op := &v1alpha1.TalosOperation{
-		// The name includes the UID, because the operation of an earlier cluster with the same name may still exist.
-		ObjectMeta: metav1.ObjectMeta{Namespace: c.GetNamespace(), Name: fmt.Sprintf("%s-restore-%.8s", c.GetName(), c.GetUID())},
+		ObjectMeta: metav1.ObjectMeta{Namespace: c.GetNamespace(), Name: c.RestoreOperationName()},
 		Spec: v1alpha1.TalosOperationSpec{
 			Kind: v1alpha1.OperationRestore, ClusterRef: v1alpha1.ClusterReference{Name: c.GetName()},
 			Restore: &v1alpha1.RestoreParameters{ClusterID: meta.GetExternalName(c), Snapshot: c.Spec.ForProvider.RestoreFrom.Snapshot},

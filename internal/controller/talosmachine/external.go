@@ -106,8 +106,6 @@ func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (_ man
 	case actionRecordKeys:
 		e.requeueSoon(mg)
 		err = e.actor.RecordKeyFailure(ctx, mg, e.observed.hasKeyFailure)
-	case actionLeaveQueue:
-		err = e.locks.Withdraw(ctx, clusterOf(mg), holderOf(mg, purposeConfig))
 	case actionRemove:
 		err = e.remove(ctx, mg)
 	case actionCancelRemoval:

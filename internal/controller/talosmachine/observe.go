@@ -35,8 +35,6 @@ const (
 	actionReconfigure
 	// actionRecordKeys records that the failure of the last key of STATE has started or ended.
 	actionRecordKeys
-	// actionLeaveQueue withdraws a request for the lock that is no longer needed.
-	actionLeaveQueue
 	actionRemove
 	actionCancelRemoval
 	// actionReleaseLock releases a lock that a crash has left behind after a completed removal.
@@ -58,6 +56,8 @@ type observation struct {
 	// locked is true if the machine holds the cluster lock for a change, and lockedSince is the start of that change.
 	locked      bool
 	lockedSince time.Time
+	// operated is true while an operation holds the cluster lock. The operation is then responsible for a cordon.
+	operated bool
 
 	// The remaining fields describe a configured machine.
 
@@ -139,6 +139,16 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 		e.observed.locked, e.observed.lockedSince = true, own.Since
 		e.requeueAfterWait(mg) // Poll a change in progress at the wait interval, especially during its reboot.
 	}
+	e.observed.operated = lock != nil && lock.Holder.Kind == v1alpha1.TalosOperationKind
+	err = e.observeMachine(ctx, mg)
+	if e.observed.action != noAction || !lock.IsWaiting(holderOf(mg, purposeConfig)) {
+		return err
+	}
+	// An abandoned request blocks all other work for five minutes, and Update does not run for a machine that is off.
+	return cmp.Or(err, e.locks.Withdraw(ctx, clusterOf(mg), holderOf(mg, purposeConfig)))
+}
+
+func (e *external) observeMachine(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	o, err := e.clients.Look(ctx, mg)
 	e.recoverInstallRecord(mg, o)
 	if err != nil {
@@ -164,11 +174,7 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 		return e.observeMaintenance(ctx, mg, f)
 	}
 	e.watch(mg) //nolint:contextcheck // The watch outlives the reconcile.
-	err = e.observeConfigured(ctx, mg, f)
-	if e.observed.action == noAction && lock.IsWaiting(holderOf(mg, purposeConfig)) {
-		e.observed.action = actionLeaveQueue
-	}
-	return err
+	return e.observeConfigured(ctx, mg, f)
 }
 
 // verifyIdentity returns the cached facts with the machine's current state, or an error if its identity is wrong or shared.
@@ -278,13 +284,16 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 	}
 	config := o.drift.Config
 	o.cordoned = mg.Status.AtProvider.Cordoned
-	o.unfinished = o.cordoned || node.Outdated || o.locked || config.Last.Phase.IsOpen()
+	o.unfinished = (o.cordoned && !o.operated) || node.Outdated || o.locked || config.Last.Phase.IsOpen()
 	if config.ID() != "" { // The limit depends on all other machines.
 		all, err := e.cache.Cluster(ctx, clusterOf(mg), e.idleMaxAge)
 		if err != nil {
 			return fmt.Errorf("cannot survey the cluster: %w", err)
 		}
 		o.maxConcurrent = rollout.MaxConcurrent(all, m, config.ID())
+	}
+	if o.cordoned && o.operated {
+		e.requeueAfterWait(mg) // The operation may end without removing the cordon.
 	}
 	recorded := mg.KeyRecord().Failed
 	if o.action, o.hasKeyFailure = o.nextChange(), config.HasKeyFailure(recorded); o.hasKeyFailure != recorded {

@@ -10,10 +10,12 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/util/retry"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -150,6 +152,9 @@ func (p *reconcileState) loadTargets(ctx context.Context, f facts.Cluster) (stal
 		Turns: map[facts.MachineID]operation.MachineProgress{}, Stopped: p.isPaused() || p.isEnding(), Abandoned: p.hasWaitedEnough(),
 	}
 	targets, missing, err := spec.Targets(p.op, l.Items)
+	if err == nil {
+		targets, err = p.fixTargets(ctx, targets)
+	}
 	if err != nil {
 		return false, err
 	}
@@ -170,6 +175,7 @@ func (p *reconcileState) loadTargets(ctx context.Context, f facts.Cluster) (stal
 				Done:       t.Ended != nil,
 
 				WorkedBefore: facts.Names(t.WorkedBefore),
+				Acknowledged: t.Acknowledged,
 			}
 		}
 	}
@@ -223,8 +229,14 @@ func (p *reconcileState) runAll(ctx context.Context, next []facts.MachineID, max
 			w.Clients, w.Drain = clients, eviction.OptionsOf(mg.Spec.ForProvider.Drain, clients.Drain())
 		}
 		o, err := p.runner.Run(ctx, w, machineWorkflow{p, id})
-		if o.Result == step.Finished && err == nil {
+		switch {
+		case err != nil:
+		case o.Result == step.Finished:
 			err = p.recordMachineEnd(ctx, o.Observed, id)
+		case o.Result == step.Acted && o.Step == p.request.Down && o.Step != step.Reboot && o.Step != step.Defragment:
+			err = p.recordAcknowledgement(ctx, mg.GetName())
+		case o.Reason == reasons.NamespaceTerminating:
+			return reconcile.Result{}, p.abortWithoutLock(ctx, w, next)
 		}
 		r, err := p.newReport(mg.GetName(), o, err)
 		if err != nil {
@@ -233,6 +245,17 @@ func (p *reconcileState) runAll(ctx context.Context, next []facts.MachineID, max
 		reports = append(reports, r)
 	}
 	return p.applyReports(reports...), nil
+}
+
+// abortWithoutLock uncordons the machines and ends an operation whose namespace is being deleted, so that no lock can be created.
+func (p *reconcileState) abortWithoutLock(ctx context.Context, w disruption.Work, machines []facts.MachineID) error {
+	for _, id := range machines {
+		w.Object = p.machines[id]
+		if err := p.runner.Undo(ctx, w, true); err != nil {
+			return err
+		}
+	}
+	return p.abort(ctx)
 }
 
 // machineWorkflow is the workflow of an operation for one machine.
@@ -272,6 +295,17 @@ func (p *reconcileState) recordMachineStart(ctx context.Context, m facts.Machine
 		WorkedBefore: string(m.WorkingParts()),
 	})
 	return p.write(ctx, func() { meta.AddFinalizer(p.op, v1alpha1.FinalizerOperation) })
+}
+
+// recordAcknowledgement records that a machine has accepted its call. That cannot be observed later, so a conflict must not lose it.
+func (p *reconcileState) recordAcknowledgement(ctx context.Context, machine string) error {
+	p.record.Turn(machine).Acknowledged = true
+	return retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		if err := p.reader.Get(ctx, client.ObjectKeyFromObject(p.op), p.op); err != nil {
+			return err
+		}
+		return p.write(ctx, func() {})
+	})
 }
 
 // recordMachineEnd records that the workflow of a machine has finished. If the machine was deferred, its entry is removed so that it is

@@ -87,7 +87,7 @@ func newWorld(t *testing.T, controlPlanes int, spec v1alpha1.TalosOperationSpec)
 		w.declare(w.Join(fmt.Sprintf("cp-%d", i+1), true), v1alpha1.RoleControlPlane)
 	}
 	w.declare(w.Join("w-1", false), v1alpha1.RoleWorker)
-	spec.ClusterRef.Name = clusterName
+	spec.ClusterRef.Name, spec.Confirm = clusterName, "weekly"
 	w.create(
 		&v1alpha1.TalosOperation{
 			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: weekly, UID: "weekly", CreationTimestamp: metav1.NewTime(w.clock.Now())},

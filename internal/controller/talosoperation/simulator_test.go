@@ -222,7 +222,7 @@ func (s *simulation) await(what string, attempt func(context.Context) error) {
 // operate creates an operation and reconciles it until it has ended. The operation must succeed.
 func (s *simulation) operate(name string, spec v1alpha1.TalosOperationSpec) {
 	s.t.Helper()
-	spec.ClusterRef.Name = clusterName
+	spec.ClusterRef.Name, spec.Confirm = clusterName, name
 	op := &v1alpha1.TalosOperation{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: types.UID(name), CreationTimestamp: metav1.Now()}, Spec: spec,
 	}

@@ -133,7 +133,7 @@ func (p *reconcileState) setCondition(t xpv2.ConditionType, status corev1.Condit
 
 // markPlanned reports whether the operation may start or continue with its next machine.
 func (p *reconcileState) markPlanned(r *guard.Refusal) {
-	plan := &v1alpha1.OperationPlan{Verdict: v1alpha1.PlanReady, Steps: p.steps}
+	plan := &v1alpha1.OperationPlan{Verdict: v1alpha1.PlanReady, Targets: p.targetNames(), Steps: p.steps}
 	if p.op.Status.Plan = plan; r == nil {
 		p.setCondition(v1alpha1.TypePlanned, corev1.ConditionTrue, reasons.PlanReady, "")
 		return
@@ -165,7 +165,7 @@ func (p *reconcileState) markPaused(r *guard.Refusal) {
 // reportIfBlocked returns true and updates the status if a pause or a refusal blocks the next machine. It rejects an operation that can
 // never start, so that the operation does not block others.
 func (p *reconcileState) reportIfBlocked(ctx context.Context, r *guard.Refusal) (bool, error) {
-	switch {
+	switch r = p.withConfirmation(r); {
 	case operation.IsPermanent(r) && len(p.record.Turns) == 0:
 		return true, p.reject(ctx, r)
 	case p.isPaused():

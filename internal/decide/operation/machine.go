@@ -12,13 +12,17 @@ import (
 )
 
 // IsMachineDone reports whether a machine counts as finished once it has no steps left. A machine that was uncordoned before it was
-// disrupted does not count.
+// disrupted does not count, and neither does one that has restarted before it received its call.
 func IsMachineDone(f facts.Cluster, t facts.MachineID, o Operation) bool {
 	m, _ := f.Machine(t)
 	live, reachable := m.Live.Get()
 	boot, known := live.BootID.Get()
 	switch startBoot := o.Turns[t].BootID; {
-	case !o.Stopped, startBoot != "" && (isRemoved(f, m) || isAbandoned(f, m, o)):
+	case startBoot != "" && (isRemoved(f, m) || isAbandoned(f, m, o)):
+		return true
+	case hasMissedCall(m, o):
+		return false
+	case !o.Stopped:
 		return true
 	case startBoot == "", o.Down == step.Defragment: // A stopped defragmentation is not verified, so it is checked again when it resumes.
 		return false
@@ -27,6 +31,15 @@ func IsMachineDone(f facts.Cluster, t facts.MachineID, o Operation) bool {
 	default:
 		return live.Mode == facts.Maintenance || (known && boot != startBoot)
 	}
+}
+
+// hasMissedCall reports whether a machine has restarted for another reason than the operation, such as a power cut during its drain.
+func hasMissedCall(m facts.Machine, o Operation) bool {
+	live, _ := m.Live.Get()
+	boot, known := live.BootID.Get()
+	turn := o.Turns[m.ID]
+	lacksResult := o.Down == step.Shutdown || o.Down == step.Reset || (o.Down == step.Rollback && facts.Is(live.TalosVersion, turn.Talos))
+	return lacksResult && !turn.Acknowledged && turn.BootID != "" && live.Mode == facts.Configured && known && boot != turn.BootID
 }
 
 // Failure returns why a finished machine did not reach the goal of the operation, or an empty string.
@@ -39,6 +52,8 @@ func Failure(f facts.Cluster, t facts.MachineID, o Operation) string {
 		return RemovedFailure(m.Name)
 	case isAbandoned(f, m, o):
 		return m.Name + " had not recovered when the operation ended. Its Node stays cordoned until the machine is healthy"
+	case hasMissedCall(m, o):
+		return ""
 	}
 	return checkResult(m, o)
 }
@@ -76,8 +91,12 @@ func checkResult(m facts.Machine, o Operation) string {
 	case live.Mode == facts.Maintenance && o.Down != step.Reset:
 		return m.Name + " restarted in maintenance mode: it lost its disk or booted from another medium. The same could happen to the " +
 			"next machine. Check the boot order of the machines"
+	case o.Down == step.Shutdown && !reachable && !turn.Acknowledged:
+		return m.Name + " became unreachable before it confirmed the shutdown, so it may still be running. Check its console"
 	case !reachable || live.Mode != facts.Configured || !known || boot == turn.BootID:
 		return ""
+	case o.Down == step.Shutdown:
+		return m.Name + " has started again after the shutdown. Check the power settings of the machine"
 	case o.Down == step.Reset:
 		return m.Name + " still has its configuration after the reset. Check its console and talosctl dmesg"
 	case o.Down == step.Rollback && talos == turn.Talos:

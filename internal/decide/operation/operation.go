@@ -47,6 +47,8 @@ type MachineProgress struct {
 	NodeBefore facts.Readiness
 	// WorkedBefore holds the working parts of the machine at that time.
 	WorkedBefore facts.Names
+	// Acknowledged is true once the machine has accepted the call of Down.
+	Acknowledged bool
 	// Done is true once the operation has finished with the machine.
 	Done bool
 }
@@ -227,11 +229,12 @@ func CheckObjects(f facts.Cluster, o Operation, others []facts.Operation) *guard
 }
 
 // CheckUnfinished returns a refusal if another operation is unfinished. endsTransition is true for an action that makes the number of
-// control planes odd again. An operation that only waits for an odd number holds no lock, and does not block such an action.
+// control planes odd again. An operation that only waits for an odd number holds no lock, and does not block such an action. A CA
+// rotation that has started blocks nothing, because it may be waiting for another operation.
 func CheckUnfinished(others []facts.Operation, endsTransition bool) *guard.Refusal {
 	for _, o := range others {
 		switch {
-		case o.Deferred && endsTransition:
+		case o.Rotating, o.Deferred && endsTransition:
 		case o.Deferred:
 			return guard.Refuse(reasons.OperationUnfinished, "Remove or approve a control plane to complete the replacement",
 				"TalosOperation %s (%s) is waiting for an odd number of control planes, and then resumes automatically", o.Name, o.Kind)
@@ -248,7 +251,7 @@ func CheckUnfinished(others []facts.Operation, endsTransition bool) *guard.Refus
 // machine that it may be waiting for, because the operation could not end without that removal. The removal guards still apply.
 func BlocksRemoval(f facts.Cluster, m facts.Machine, others []facts.Operation) *guard.Refusal {
 	others = slices.DeleteFunc(slices.Clone(others), func(o facts.Operation) bool {
-		return m.Config.Unreachable || o.Rotating || slices.Contains(o.InProgress, m.Name)
+		return m.Config.Unreachable || slices.Contains(o.InProgress, m.Name)
 	})
 	return CheckUnfinished(others, f.ApprovedControlPlanes()%2 == 0)
 }

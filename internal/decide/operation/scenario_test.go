@@ -39,6 +39,9 @@ func TestScenarios(t *testing.T) {
 		case "remove":
 			m, _ := f.Machine(target)
 			return verdict(BlocksRemoval(f, m, others))
+		case "confirm":
+			return verdict(CheckConfirmed("", "uid")) + verdict(CheckConfirmed("old", "uid")) + verdict(CheckConfirmed("uid", "uid")) +
+				verdict(RefuseCancel("weekly"))
 		case "alarms":
 			return AlarmNotice(f)
 		}
@@ -134,6 +137,10 @@ func read(t *testing.T, d *datadriven.TestData, f facts.Cluster) (Operation, []f
 
 // withFlags completes an operation with the flags of a story and with its default rollback version.
 func withFlags(o Operation, d *datadriven.TestData, f facts.Cluster) Operation {
+	for id, turn := range o.Turns {
+		turn.Acknowledged = !d.HasArg("uncalled")
+		o.Turns[id] = turn
+	}
 	o.Abandoned = d.HasArg("abandoned")
 	o.Stopped = o.Abandoned || d.HasArg("stopped")
 	if d.Cmd == "plan" && o.Down == step.Rollback && o.RollbackTo == "" {

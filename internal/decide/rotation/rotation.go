@@ -64,7 +64,10 @@ func (r Rotation) Steps() []string {
 
 // Validate returns a refusal if the rotation cannot start now, or nil.
 func Validate(f facts.Cluster, r Rotation, others []facts.Operation) *guard.Refusal {
-	switch {
+	switch rotating := slices.IndexFunc(others, func(o facts.Operation) bool { return o.Rotating }); {
+	case rotating >= 0:
+		return guard.Refuse(reasons.OperationUnfinished, "Resumes automatically when that rotation finishes",
+			"TalosOperation %s is rotating a CA", others[rotating].Name)
 	case r.Phase != "": // A rotation in progress continues unless another operation is unfinished.
 		return operation.CheckUnfinished(others, false)
 	case r.Of == Etcd:

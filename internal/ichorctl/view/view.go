@@ -165,6 +165,8 @@ type Plan struct {
 	Message string               `json:"message,omitempty"`
 	// WayOut is the suggested next step. If it is empty, Message contains the next step.
 	WayOut string `json:"wayOut,omitempty"`
+	// Targets lists the machines that a Reset or Reinstall has selected.
+	Targets []string `json:"targets,omitempty"`
 	// Steps lists the steps for each machine in order.
 	Steps []string `json:"steps,omitempty"`
 }

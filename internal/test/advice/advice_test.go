@@ -44,7 +44,7 @@ var all = [][]story{
 	approvalStories, operationStories, restoreStories, rotationStories, policyStories, recoveryStories, evictionStories,
 	rollbackStories, limitStories, hardwareStories, factoryStories, disposableStories, classStories, vmStories, classAdmissionStories,
 	replacementStories, failedChangeStories, volumeStories, imageStories, installedStories, selfManagedStories, settingStories,
-	migrationStories, outdatedStories, backupStories, localVolumeStories, healthStories, operatorStories, revertStories,
+	migrationStories, outdatedStories, backupStories, localVolumeStories, healthStories, operatorStories, revertStories, confirmStories,
 }
 
 func TestMain(m *testing.M) {

@@ -22,7 +22,7 @@ func (w *world) operate(name string, kind v1alpha1.OperationKind, change func(*v
 			Kind: kind, ClusterRef: v1alpha1.ClusterReference{Name: cluster}, Targets: v1alpha1.OperationTargets{Machines: []string{"w-1"}},
 		},
 	}
-	if change != nil {
+	if op.Spec.Confirm = string(w.nextUID(op)); change != nil {
 		change(&op.Spec)
 	}
 	w.create(op)

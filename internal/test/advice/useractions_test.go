@@ -28,13 +28,18 @@ import (
 // create an object as kubectl does, which may be refused.
 func (w *world) create(o client.Object) {
 	w.t.Helper()
-	o.SetUID(types.UID(fmt.Sprintf("uid-%d-%s", w.clock.Now().Unix(), o.GetName())))
+	o.SetUID(w.nextUID(o))
 	w.refused = ""
 	if err := w.admit(admissionv1.Create, o, nil); err != nil {
 		w.refused = err.Error()
 		return
 	}
 	w.must(w.Create(w.t.Context(), o))
+}
+
+// nextUID returns the UID that an object gets if it is created now.
+func (w *world) nextUID(o client.Object) types.UID {
+	return types.UID(fmt.Sprintf("uid-%d-%s", w.clock.Now().Unix(), o.GetName()))
 }
 
 // edit an object as kubectl does.

@@ -24,6 +24,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab"
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 	"github.com/maesh/provider-ichor/internal/test/lab/s3"
 )
 
@@ -202,7 +203,7 @@ func (t *tenants) restoreOther(ctx context.Context) (time.Duration, error) {
 	op := operation(other, "restore", v1alpha1.OperationRestore)
 	op.Spec.Restore = &v1alpha1.RestoreParameters{ClusterID: meta.GetExternalName(c)}
 	began := time.Now()
-	if err := t.kube.Create(ctx, op); err != nil {
+	if err := probe.StartOperation(ctx, t.kube, op); err != nil {
 		return 0, err
 	}
 	err = t.poll(ctx, blink, patience, func(ctx context.Context) error {

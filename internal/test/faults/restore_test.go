@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
 // TestRestore restores a cluster twice, with real etcd members and a real API server. One informer stays open throughout.
@@ -160,7 +161,9 @@ func (w *world) operate(name string, spec v1alpha1.TalosOperationSpec) *v1alpha1
 	w.t.Helper()
 	spec.ClusterRef.Name = clusterName
 	op := &v1alpha1.TalosOperation{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: spec}
-	w.create(op)
+	if err := probe.StartOperation(w.t.Context(), w, op); err != nil {
+		w.t.Fatal(err)
+	}
 	w.eventually("operation "+name+" has succeeded", func(ctx context.Context) error {
 		err := w.Get(ctx, client.ObjectKeyFromObject(op), op)
 		if err == nil && op.Status.Phase != v1alpha1.OperationSucceeded {

@@ -25,7 +25,8 @@ func (s *sweep) operate(ctx context.Context, kind v1alpha1.OperationKind, machin
 func (s *sweep) request(ctx context.Context, spec v1alpha1.TalosOperationSpec) error {
 	s.changed++
 	spec.ClusterRef.Name = clusterName
-	return s.kube.Create(ctx, &v1alpha1.TalosOperation{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: s.operation()}, Spec: spec})
+	op := &v1alpha1.TalosOperation{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: s.operation()}, Spec: spec}
+	return probe.StartOperation(ctx, s.kube, op)
 }
 
 // exampleOperation returns the spec of a TalosOperation from the examples.

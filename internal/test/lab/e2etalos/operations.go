@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
 // operate creates a TalosOperation for the cluster and waits until it succeeds.
@@ -17,7 +18,7 @@ func (s *suite) operate(ctx context.Context, spec v1alpha1.TalosOperationSpec) (
 	op := &v1alpha1.TalosOperation{
 		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, GenerateName: strings.ToLower(string(spec.Kind)) + "-"}, Spec: spec,
 	}
-	if err := s.kube.Create(ctx, op); err != nil {
+	if err := probe.StartOperation(ctx, s.kube, op); err != nil {
 		return nil, fmt.Errorf("cannot create the %s operation: %w", spec.Kind, err)
 	}
 	err := s.await(ctx, rolloutLimit, func(ctx context.Context) error {
