@@ -23,6 +23,19 @@ webhooks:
       service: {name: provider-ichor, namespace: crossplane-system, path: /validate-ichor-maesh-dev-v1alpha1-taloscluster}
     rules:
       - {apiGroups: [ichor.maesh.dev], apiVersions: [v1alpha1], operations: [DELETE], resources: [talosclusters], scope: Namespaced}
+  # This webhook receives the deletion of every Namespace, so it fails open.
+  - name: delete.namespaces.ichor.maesh.dev
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Ignore
+    timeoutSeconds: 5
+    clientConfig:
+      service: {name: provider-ichor, namespace: crossplane-system, path: /namespace-deletion}
+    rules:
+      - {apiGroups: [""], apiVersions: [v1], operations: [DELETE], resources: [namespaces], scope: Cluster}
+    matchConditions:
+      - name: not-yet-terminating
+        expression: "!has(oldObject.metadata.deletionTimestamp)"
   # The write webhooks fail open, so a provider outage does not block deployment pipelines. The controllers repeat the same checks.
   - name: write.talosmachines.ichor.maesh.dev
     admissionReviewVersions: [v1]
@@ -190,6 +203,37 @@ webhooks:
       - name: by-composition
         expression: *composed
   # The remaining webhooks deny every request that they receive, so their match conditions are the complete rule.
+  # Flux removes each field that is not in Git, if the name of its field manager starts with kubectl.
+  - name: flux.ichor.maesh.dev
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Fail
+    timeoutSeconds: 10
+    clientConfig:
+      service: {name: provider-ichor, namespace: crossplane-system, path: /edit-that-flux-reverts}
+    objectSelector:
+      matchExpressions:
+        - {key: kustomize.toolkit.fluxcd.io/name, operator: Exists}
+    rules:
+      - apiGroups: [ichor.maesh.dev, topology.ichor.maesh.dev]
+        apiVersions: [v1alpha1]
+        operations: [UPDATE]
+        resources: [talosclusters, talosmachines, talosoperations, talostopologies, talostopologyclaims]
+        scope: Namespaced
+    matchConditions:
+      - name: by-kubectl
+        expression: request.options.?fieldManager.orValue('').startsWith('kubectl')
+      - name: sets-a-hold-a-pause-or-a-confirmation
+        expression: >-
+          object.metadata.?annotations.orValue({}).exists(key,
+          (key.startsWith('hold.ichor.maesh.dev/') || key == 'crossplane.io/paused' ||
+          key.matches('^ichor[.]maesh[.]dev/(allow-delete|accept-.*|rejoin|retry)$')) &&
+          object.metadata.annotations[?key] != oldObject.metadata.?annotations[?key]) ||
+          (object.spec.?rollout.?paused.orValue('') != '' && object.spec.?rollout.?paused != oldObject.spec.?rollout.?paused) ||
+          (object.spec.?forProvider.?rollout.?paused.orValue('') != '' &&
+          object.spec.?forProvider.?rollout.?paused != oldObject.spec.?forProvider.?rollout.?paused) ||
+          (object.spec.?paused.orValue(false) && !oldObject.spec.?paused.orValue(false)) ||
+          (object.spec.?confirm.orValue('') != '' && object.spec.?confirm != oldObject.spec.?confirm)
   - name: approve.talosmachineclasses.ichor.maesh.dev
     admissionReviewVersions: [v1]
     sideEffects: None

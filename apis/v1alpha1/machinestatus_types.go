@@ -208,6 +208,10 @@ type MachineConfigObservation struct {
 	// OnlyAPIServer is true if a change waits because no other control plane serves the Kubernetes API. The others are then changed first.
 	// +optional
 	OnlyAPIServer bool `json:"onlyAPIServer,omitempty"`
+	// PatchVersions lists the resource versions of the Secrets and ConfigMaps with which a control plane was last compared. Other machines
+	// do not receive an edit of those patches earlier.
+	// +optional
+	PatchVersions string `json:"patchVersions,omitempty"`
 	// Rejected is true if the desired configuration is invalid or refused.
 	// +optional
 	Rejected bool `json:"rejected,omitempty"`

@@ -66,6 +66,9 @@ func (r refusals) funcs() interceptor.Funcs {
 			if err := r.of("create", o); err != nil {
 				return err
 			}
+			if op, ok := o.(*v1alpha1.TalosOperation); ok && op.Spec.Kind.Destroys() {
+				op.SetUID("uid-of-operation")
+			}
 			return k.Create(ctx, o, opts...)
 		},
 		Patch: func(ctx context.Context, k client.WithWatch, o client.Object, p client.Patch, opts ...client.PatchOption) error {

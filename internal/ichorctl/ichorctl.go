@@ -109,6 +109,7 @@ func (c *Call) newRootCommand() *cobra.Command {
 		c.newOperationCommand(),
 		c.newPauseCommand(),
 		c.newResumeCommand(),
+		c.newHoldCommand(),
 		c.newRetryCommand(),
 		c.newExplainCommand(),
 		c.newWaitCommand(),

@@ -1,11 +1,13 @@
 package ichorctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -112,16 +114,27 @@ func (c *Call) render(ctx context.Context, f renderFlags, only []string) error {
 // writeCluster writes the configurations and the credentials of a cluster, and prints the commands that use them.
 func (c *Call) writeCluster(f renderFlags, r preview.Rendering, bundle *pki.Bundle, configs []adopt.File) error {
 	credentials, err := bundle.Talosconfig(r.Cluster.GetName(), r.Endpoints, renderedCertificateTTL, c.Clock.Now())
-	if err == nil && f.generatesSecrets {
+	configs = append(configs, adopt.File{Name: string(talosconfig), Data: credentials})
+	if err = cmp.Or(err, checkAbsent(f.dir, configs)); err == nil && f.generatesSecrets { // A new bundle would not match earlier files.
 		err = c.writeBundle(f.secrets, bundle)
 	}
 	if err == nil {
-		err = c.writeFiles(f.dir, append(configs, adopt.File{Name: string(talosconfig), Data: credentials}))
+		err = c.writeFiles(f.dir, configs)
 	}
 	if err == nil {
 		printTalosctl(c.Out, r, f.dir, f.snapshot)
 	}
 	return err
+}
+
+// checkAbsent returns an error if a directory already has one of the files.
+func checkAbsent(dir string, files []adopt.File) error {
+	for _, f := range files {
+		if _, err := os.Lstat(filepath.Join(dir, f.Name)); err == nil && dir != "" {
+			return fmt.Errorf("cannot write %s: %w", filepath.Join(dir, f.Name), fs.ErrExist)
+		}
+	}
+	return nil
 }
 
 // adoptionWarnings returns the settings that the provider or talosctl need, in addition to the configurations.

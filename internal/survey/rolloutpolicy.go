@@ -71,7 +71,7 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	}
 	restrictions, is := restrictionsOf(m), m.Status.AtProvider.Config
 	f := facts.Config{
-		Compared: is.ClusterGeneration,
+		Compared: is.ClusterGeneration, PatchVersions: facts.Names(is.PatchVersions),
 		Contract: is.Contract, APIServer: is.APIServer, Images: is.Images, PullFailed: is.PullFailed, IsOnlyServer: is.OnlyAPIServer,
 		Unreachable: slices.Contains([]string{v1alpha1.StageUnknown, v1alpha1.StageMaintenance}, m.Status.AtProvider.Stage),
 		Pending: slices.Contains([]v1alpha1.ConfigState{

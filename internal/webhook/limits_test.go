@@ -33,19 +33,25 @@ func readerOf(t *testing.T, objects ...client.Object) client.Reader {
 
 // TestOperationSize checks that the record of the largest admitted operation fits into its annotation.
 func TestOperationSize(t *testing.T) {
-	var targets []*v1alpha1.TalosMachine
-	for checkRecordSize(targets) == nil && len(targets) < 10_000 {
-		targets = append(targets, newMachine("ns", fmt.Sprintf("worker-%04d", len(targets))))
-	}
-	expectRefusal(t, checkRecordSize(targets), "240 KiB", "Split it into several operations")
-	record, op, now := v1alpha1.OperationRecord{}, &v1alpha1.TalosOperation{}, metav1.Now()
-	for _, m := range targets[1:] {
-		record.Turns = append(record.Turns, v1alpha1.OperationTurn{
-			Machine: m.GetName(), BootID: strings.Repeat("0", 36), Talos: "v1.13.10", NodeBefore: "NotReady", Began: now, Ended: &now,
-		})
-	}
-	if err := errors.Join(op.SetOperationRecord(record), apivalidation.ValidateAnnotationsSize(op.GetAnnotations())); err != nil {
-		t.Errorf("the record of %d machines cannot be stored: %v", len(record.Turns), err)
+	for _, kind := range []v1alpha1.OperationKind{v1alpha1.OperationReboot, v1alpha1.OperationReset} {
+		var targets []*v1alpha1.TalosMachine
+		for checkRecordSize(kind, targets) == nil && len(targets) < 10_000 {
+			targets = append(targets, newMachine("ns", fmt.Sprintf("worker-%04d", len(targets))))
+		}
+		expectRefusal(t, checkRecordSize(kind, targets), "240 KiB", "Split it into several operations")
+		record, op, now := v1alpha1.OperationRecord{}, &v1alpha1.TalosOperation{}, metav1.Now()
+		for _, m := range targets[1:] {
+			record.Turns = append(record.Turns, v1alpha1.OperationTurn{
+				Machine: m.GetName(), BootID: strings.Repeat("0", 36), Talos: "v1.13.10", NodeBefore: "NotReady", Began: now, Ended: &now,
+				Acknowledged: kind.Destroys(),
+			})
+			if kind.Destroys() {
+				record.Targets = append(record.Targets, strings.Repeat("0", 36)+"+00:00:5e:00:53:01")
+			}
+		}
+		if err := errors.Join(op.SetOperationRecord(record), apivalidation.ValidateAnnotationsSize(op.GetAnnotations())); err != nil {
+			t.Errorf("the record of a %s of %d machines cannot be stored: %v", kind, len(record.Turns), err)
+		}
 	}
 }
 

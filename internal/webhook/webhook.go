@@ -39,6 +39,7 @@ func Setup(mgr ctrl.Manager, reader client.Reader) error {
 		return fmt.Errorf("cannot set up the TalosOperation webhook: %w", err)
 	}
 	setupApprovals(mgr.GetWebhookServer())
+	setupAccidents(mgr.GetWebhookServer(), reader)
 	setupClasses(mgr.GetWebhookServer(), mgr.GetRESTMapper(), reader)
 	mgr.GetWebhookServer().Register(topologyPath, &admission.Webhook{Handler: &topologyValidator{configs: j, reader: reader}})
 	return nil

@@ -877,6 +877,11 @@ spec:
                           no other control plane serves the Kubernetes API. The others
                           are then changed first.
                         type: boolean
+                      patchVersions:
+                        description: |-
+                          PatchVersions lists the resource versions of the Secrets and ConfigMaps with which a control plane was last compared. Other machines
+                          do not receive an edit of those patches earlier.
+                        type: string
                       pullFailed:
                         description: |-
                           PullFailed is the Kubernetes version or the Talos installer image that the machine has failed to pull. Pending configuration changes

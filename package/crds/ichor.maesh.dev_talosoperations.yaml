@@ -65,8 +65,8 @@ spec:
             type: object
           spec:
             description: |-
-              A TalosOperationSpec defines a one-time operation. It is immutable, except that you can change paused, set cancel and add names to
-              restore.lost.
+              A TalosOperationSpec defines a one-time operation. It is immutable, except that you can change paused and confirm, set cancel and add
+              names to restore.lost.
             properties:
               activeDeadlineSeconds:
                 description: |-
@@ -92,8 +92,8 @@ spec:
               cancel:
                 description: |-
                   Cancel ends the operation permanently and cannot be unset. The provider waits up to five minutes for a machine that is restarting. If
-                  the machine has not recovered by then, the cluster lock is released and its Node stays cordoned until the machine is healthy. Default:
-                  false.
+                  the machine has not recovered by then, the cluster lock is released and its Node stays cordoned until the machine is healthy. A CA
+                  rotation that has started cannot be canceled. Default: false.
                 type: boolean
               clusterRef:
                 description: ClusterRef references the TalosCluster to operate on,
@@ -111,6 +111,12 @@ spec:
                 - message: 'name must be set: the name of a TalosCluster in the same
                     namespace'
                   rule: has(self.name)
+              confirm:
+                description: |-
+                  Confirm starts a Reset, Reinstall or EtcdRestore. Review status.plan, and then set it to metadata.uid of this operation. An operation
+                  with any other value is rejected, so a manifest that is applied again destroys nothing. Other kinds ignore it.
+                maxLength: 128
+                type: string
               kind:
                 description: |-
                   Kind is the action to perform. Required. Immutable.
@@ -220,6 +226,7 @@ spec:
                   Targets selects the machines. Set exactly one of machines, role and selector. Control plane nodes are processed first, one at a time,
                   with the etcd leader last. One worker follows, then the other workers in parallel, up to rollout.maxUnavailable of the TalosCluster.
                   Not allowed for EtcdSnapshot, EtcdRestore, RenewCredentials and RotateCA; required for all other kinds. Immutable.
+                  A Reset or Reinstall selects its machines once, and lists them in status.plan.targets. Other kinds include machines that match later.
                 properties:
                   machines:
                     description: Machines lists the names of the target TalosMachines.
@@ -240,8 +247,7 @@ spec:
                       rule: self in ['controlplane', 'worker']
                   selector:
                     description: Selector selects the TalosMachines of the cluster
-                      by label. Machines that start to match before the operation
-                      finishes are included.
+                      by label.
                     properties:
                       matchExpressions:
                         description: matchExpressions is a list of label selector
@@ -472,6 +478,13 @@ spec:
                       type: string
                     type: array
                     x-kubernetes-list-type: atomic
+                  targets:
+                    description: Targets lists the machines that a Reset or Reinstall
+                      has selected.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
                   verdict:
                     description: Verdict is Ready if the operation may proceed, and
                       Blocked otherwise.
@@ -531,6 +544,10 @@ spec:
                   description: An OperationTurn is the progress of an operation on
                     one machine.
                   properties:
+                    acknowledged:
+                      description: Acknowledged is true once the machine has accepted
+                        the call of a shutdown, a reset or a rollback.
+                      type: boolean
                     began:
                       description: Began is when the operation started on this machine.
                       format: date-time

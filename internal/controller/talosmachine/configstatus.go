@@ -25,6 +25,9 @@ func (e *external) setDriftStatus(mg *v1alpha1.TalosMachine) {
 		c.ClusterGeneration = 0 // The machine was not compared, so the rollout must not count it as up to date.
 	}
 	c.Kubelets, c.Rotation = annotations[v1alpha1.AnnotationKubelets], annotations[v1alpha1.AnnotationRotation]
+	if mg.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
+		c.PatchVersions = string(e.observed.drift.Config.PatchVersions)
+	}
 	if contract, known := e.observed.drift.Contract.Get(); known {
 		c.Contract = contract
 	}

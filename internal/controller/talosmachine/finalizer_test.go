@@ -105,6 +105,7 @@ func TestFinalizerReleasesLock(t *testing.T) {
 }
 
 func TestFinalizerConfirmsOnlyCompletedRemovalOfVM(t *testing.T) {
+	const maxConfirmations = 32
 	earlier := strings.Repeat("old,", maxConfirmations-1) + "last"
 	for name, isCompleted := range map[string]bool{"Completed": true, "Canceled": false} {
 		t.Run(name, func(t *testing.T) {

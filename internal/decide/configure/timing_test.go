@@ -43,3 +43,10 @@ func TestTiming(t *testing.T) {
 		}
 	}
 }
+
+func TestKeyFailureHoldsWhileUnknown(t *testing.T) {
+	unknown, compared := Config{}, Config{Active: facts.Of(true), Persistent: facts.Of(true)}
+	if !unknown.HasKeyFailure(true) || unknown.HasKeyFailure(false) || compared.HasKeyFailure(true) {
+		t.Error("a recorded failure must last until the volumes are known")
+	}
+}

@@ -39,7 +39,9 @@ type Upgrade struct {
 
 // A Config is the result of comparing a machine with its spec.
 type Config struct {
-	Kind Kind
+	// PatchVersions identifies the referenced patches from which the desired configuration was rendered.
+	PatchVersions facts.Names
+	Kind          Kind
 	// Upgrade is set if Kind is TalosUpgrade.
 	Upgrade Upgrade
 	// BootID identifies the boot in which the configuration was read. After a reboot, the machine may run the configuration that was on its
@@ -114,7 +116,9 @@ func (c Config) next() rollout.Change {
 	if c.Withdrawn && c.IsUpgrade() {
 		return rollout.Change{}
 	}
-	return rollout.Change{ID: c.ID(), Talos: c.Upgrade.Version, PrecedesUpgrade: c.KeepsKubernetes && !c.IsUpgrade()}
+	return rollout.Change{
+		ID: c.ID(), Talos: c.Upgrade.Version, PrecedesUpgrade: c.KeepsKubernetes && !c.IsUpgrade(), PatchVersions: c.PatchVersions,
+	}
 }
 
 func (c Config) isIrreversible() bool {

@@ -150,6 +150,8 @@ type Config struct {
 	// Compared is the cluster generation that was used for the comparison. It matches no generation if the desired configuration has since
 	// changed without a spec change.
 	Compared int64
+	// PatchVersions has an entry <kind>/<name>=<resource version> for each referenced patch in the comparison of a control plane.
+	PatchVersions Names
 	// APIServer is the API server version with which the machine was last healthy. It is empty if there is no API server or none was
 	// observed.
 	APIServer string

@@ -133,10 +133,10 @@ type TargetFacts struct {
 	Blocked, TalosBlocked string
 }
 
-// TargetOf returns the target facts of a machine. Other sources than a survey never have them and permit no step, so they report no
+// TargetOf returns the target facts of a machine. Other sources than a survey permit no step, so their unknown facts report no
 // problem: otherwise, nothing would request the survey.
 func (c Cluster) TargetOf(m Machine) TargetFacts {
-	if c.Source != Survey {
+	if c.Source != Survey && !m.Target.IsKnown() {
 		return TargetFacts{}
 	}
 	return m.AsTarget()

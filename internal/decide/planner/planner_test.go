@@ -68,6 +68,11 @@ func TestPlan(t *testing.T) {
 		o.Groups[1].Count, o.Machines, o.VMs[2].Deleting, o.VMs[2].Deleted = 1, o.Machines[:2], true, o.Now.Add(-ago)
 	}
 	big := Entry{Name: "z", Role: Worker, Pool: "w", Source: FromSpec, Approved: true, At: "z"}
+	rename := func(o *Observed, e Entry) {
+		o.Machines = append(o.Machines, Machine{Entry: e, Referenced: true, Removable: yes})
+		e.Name = "new"
+		o.Listed = []Entry{e}
+	}
 	for name, tc := range map[string]struct {
 		change func(*Observed)
 		// want is a part of the summary. The summary is empty if want is.
@@ -126,6 +131,17 @@ func TestPlan(t *testing.T) {
 		"NoReplacementYet": {func(o *Observed) {
 			o.Removals, o.Machines[0].Ready, o.Cluster.UnhealthyVoters = []string{"cp-1"}, no, []string{"prod-cp-1"}
 		}, "a new control plane node must be approved first"},
+		"DeadWorkerGoesFirst": {func(o *Observed) {
+			o.Groups[1].Count, o.Removals = 0, []string{"w-1", "w-2"}
+			o.Machines[1].Preparing, o.Machines[1].Removal = true, Condition{Status: "False", Reason: "DrainBlocked"}
+			kill(&o.Machines[2], 1)
+		}, "deletion of TalosMachine w-2"},
+		"Renamed":            {func(o *Observed) { rename(o, big) }, `add "z" to spec.removals`},
+		"RenamedWithRemoval": {func(o *Observed) { rename(o, big); o.Removals = []string{"z"} }, "deletion of TalosMachine z"},
+		"RenamedControlPlane": {func(o *Observed) {
+			rename(o, Entry{Name: "z", Role: ControlPlane, Source: FromSpec, Approved: true, At: "z"})
+			o.Groups, o.Removals = o.Groups[1:], []string{"z"}
+		}, "list a spare machine"},
 		"DroppedFromPool": {func(o *Observed) {
 			o.Groups[1].Count, o.Listed, o.Pools = 2, []Entry{big}, []Pool{{Name: "w", Replicas: 2, HasClass: true}}
 			o.Machines = append(o.Machines, Machine{Entry: big, Allowed: true})

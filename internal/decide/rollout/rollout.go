@@ -14,6 +14,7 @@ package rollout
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
@@ -31,6 +32,8 @@ type Change struct {
 	Talos string
 	// PrecedesUpgrade is true for a configuration change that keeps the running versions, although the spec has newer ones.
 	PrecedesUpgrade bool
+	// PatchVersions has the form of facts.Config.PatchVersions.
+	PatchVersions facts.Names
 }
 
 // CheckOrder returns a wait if a change may not start on a machine now, or nil.
@@ -128,7 +131,17 @@ func (r *candidate) awaitWorkers() step.Decision {
 
 // needsChange reports whether a machine is not known to be healthy with the desired configuration.
 func (r *candidate) needsChange(o *facts.Machine) bool {
-	return o.Config.Pending || o.Config.Unverified || o.Config.Compared != r.Cluster.Generation
+	return o.Config.Pending || o.Config.Unverified || o.Config.Compared != r.Cluster.Generation ||
+		(o.Role == facts.ControlPlane && r.hasOtherPatch(o))
+}
+
+// hasOtherPatch reports whether a machine was last compared with another version of a patch that it shares with the candidate.
+func (r *candidate) hasOtherPatch(o *facts.Machine) bool {
+	return slices.ContainsFunc(o.Config.PatchVersions.List(), func(version string) bool {
+		source, _, _ := strings.Cut(version, "=")
+		return !r.change.PatchVersions.Has(version) &&
+			slices.ContainsFunc(r.change.PatchVersions.List(), func(own string) bool { return strings.HasPrefix(own, source+"=") })
+	})
 }
 
 // awaitOrder waits for the machines that are ahead in the rollout order. Workers do not wait for each other once one of them is healthy

@@ -72,3 +72,16 @@ func TestTalosPreflightBlocksOnlyUpgrades(t *testing.T) {
 		}
 	}
 }
+
+func TestControlPlaneIsComparedWithSharedPatchFirst(t *testing.T) {
+	for versions, waits := range map[facts.Names]bool{"ConfigMap/a=1": true, "ConfigMap/a=2,Secret/b=1": false, "": false} {
+		f, err := fixture.Parse("prod\ncp-1 voter leader\nw-1 worker pending")
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Machines[0].Config.PatchVersions = versions
+		if d := CheckOrder(step.NewTarget(f, f.Machines[1]), Change{ID: "c", PatchVersions: "ConfigMap/a=2"}); (d != nil) != waits {
+			t.Errorf("with the versions %q: got %+v", versions, d)
+		}
+	}
+}

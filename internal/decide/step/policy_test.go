@@ -17,16 +17,17 @@ func TestEnforcePolicy(t *testing.T) {
 		access                        facts.Access
 		want                          fixture.Result
 	}{
-		"Managed":              {step: step.Reboot, want: "act Reboot id-cp-1"},
-		"Outdated":             {cluster: "outdated=7", step: step.Reset, want: "wait RolloutStopped"},
-		"Paused":               {target: "paused", step: step.Reboot, want: "refuse MachineReadOnly"},
-		"ObserveOnly":          {target: "observed", step: step.Cordon, want: "refuse MachineReadOnly"},
-		"OwnCordonIsUndone":    {target: "paused", step: step.Uncordon, want: "act Uncordon id-cp-1"},
-		"RebootWithoutDelete":  {target: "undeletable", step: step.Reboot, want: "act Reboot id-cp-1"},
-		"RemovalWithoutDelete": {target: "undeletable", step: step.Reset, access: facts.Delete, want: "refuse MachineReadOnly"},
-		"OnePeerIsManaged":     {peer1: "paused", step: step.RemoveMember, want: "act RemoveMember id-cp-1"},
-		"AllPeersAreReadOnly":  {peer1: "paused", peer2: "observed", step: step.RemoveMember, want: "refuse MachineReadOnly"},
-		"LeavingNeedsNoPeer":   {peer1: "paused", peer2: "observed", step: step.LeaveEtcd, want: "act LeaveEtcd id-cp-1"},
+		"Managed":               {step: step.Reboot, want: "act Reboot id-cp-1"},
+		"Outdated":              {cluster: "outdated=7", step: step.Reset, want: "wait RolloutStopped"},
+		"RotationNeedsNoAccess": {target: "paused", step: step.Rotate, want: "act Rotate id-cp-1"},
+		"Paused":                {target: "paused", step: step.Reboot, want: "refuse MachineReadOnly"},
+		"ObserveOnly":           {target: "observed", step: step.Cordon, want: "refuse MachineReadOnly"},
+		"OwnCordonIsUndone":     {target: "paused", step: step.Uncordon, want: "act Uncordon id-cp-1"},
+		"RebootWithoutDelete":   {target: "undeletable", step: step.Reboot, want: "act Reboot id-cp-1"},
+		"RemovalWithoutDelete":  {target: "undeletable", step: step.Reset, access: facts.Delete, want: "refuse MachineReadOnly"},
+		"OnePeerIsManaged":      {peer1: "paused", step: step.RemoveMember, want: "act RemoveMember id-cp-1"},
+		"AllPeersAreReadOnly":   {peer1: "paused", peer2: "observed", step: step.RemoveMember, want: "refuse MachineReadOnly"},
+		"LeavingNeedsNoPeer":    {peer1: "paused", peer2: "observed", step: step.LeaveEtcd, want: "act LeaveEtcd id-cp-1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, err := fixture.Parse(fmt.Sprintf(cluster, tc.cluster, tc.target, tc.peer1, tc.peer2))

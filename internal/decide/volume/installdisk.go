@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -12,10 +13,17 @@ type Installation struct {
 	// IsSelector is false for a device path. Matches describes each disk that the path or the selector matches.
 	IsSelector bool
 	Matches    []string
+	// Disks describes the disks of the machine.
+	Disks []string
 }
 
-// Check returns an error if a selector matches several disks. Talos would overwrite the first one, which can change with each boot.
+// Check returns an error if no disk matches, or if a selector matches several. Talos would restart the installation indefinitely, or
+// overwrite the first match, which can change with each boot.
 func (i Installation) Check() error {
+	if !i.IsInstalled && len(i.Matches) == 0 {
+		return fmt.Errorf("cannot install Talos: no disk matches. The machine has these disks: %s. Correct install.disk or "+
+			"install.diskSelector", cmp.Or(strings.Join(i.Disks, ", "), "none"))
+	}
 	if i.IsInstalled || !i.IsSelector || len(i.Matches) < 2 {
 		return nil
 	}

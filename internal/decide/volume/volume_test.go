@@ -168,6 +168,9 @@ func TestInstallation(t *testing.T) {
 	if err := (Installation{IsSelector: true, Matches: two}).Check(); err == nil || !strings.Contains(err.Error(), "/dev/sda, /dev/sdb") {
 		t.Errorf("two matches: %v", err)
 	}
+	if err := (Installation{Disks: two}).Check(); err == nil || !strings.Contains(err.Error(), "has these disks: /dev/sda, /dev/sdb") {
+		t.Errorf("without a match: got %v", err)
+	}
 	for _, i := range []Installation{{IsSelector: true, Matches: two[:1]}, {IsSelector: true, IsInstalled: true, Matches: two}} {
 		if err := i.Check(); err != nil {
 			t.Errorf("%+v: %v", i, err)

@@ -146,8 +146,8 @@ func (f *Files) Compare(ctx context.Context, key types.NamespacedName, before Cl
 // removalWarnings warns about the new names in spec.removals that match no machine. Previous files do not show the names of VMs and
 // inventory machines.
 func removalWarnings(before, after ClusterObjects) []string {
-	was, is := cmp.Or(before.Stored, before.topology), after.topology
-	if was == nil || is == nil {
+	was, is := cmp.Or(before.Stored, before.topology, &topology.TalosTopology{}), after.topology
+	if before.Cluster == nil || is == nil {
 		return nil
 	}
 	return roster.RemovalWarnings(is.GetName(), was.Spec.Removals, is.Spec.Removals, func(name string) bool {
@@ -155,7 +155,8 @@ func removalWarnings(before, after ClusterObjects) []string {
 			return p.From != nil && strings.HasPrefix(name, is.GetName()+"-"+p.Name+"-")
 		}
 		_, isVM := before.existingVMs(is.GetName())[name]
-		return before.Machines[name] != nil || isVM || (before.isFromFiles && slices.ContainsFunc(was.Spec.Pools, mayHave))
+		isListed := slices.ContainsFunc(roster.List(is.Spec), func(m roster.Machine) bool { return is.GetName()+"-"+m.Name == name })
+		return before.Machines[name] != nil || isVM || isListed || (before.isFromFiles && slices.ContainsFunc(was.Spec.Pools, mayHave))
 	})
 }
 

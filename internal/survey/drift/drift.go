@@ -122,8 +122,10 @@ func (d *Detector) Detect(ctx context.Context, in Input) (Result, error) {
 	r := reservationOf(ctx)
 	r.holdsLock = in.Locked
 	defer r.freeIfSmall()
+	in.patchVersions = new([]string)
 	c := &comparison{Detector: d, Input: in, talos: in.talosBuild()}
 	err := c.run(ctx)
+	c.result.Config.PatchVersions = facts.NamesOf(*in.patchVersions...)
 	if c.result.AwaitsMemory = errors.Is(err, ErrNoMemory); c.result.AwaitsMemory {
 		c.result.Config.Active, err = facts.Unknown[bool](err.Error()), nil
 	}

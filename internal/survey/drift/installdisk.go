@@ -35,13 +35,19 @@ func (s Subject) InstallDisk(config *machineconfig.Config) (*v1alpha1.InstallDis
 	}
 	install := volume.Installation{IsInstalled: disks.System != "", IsSelector: selected.Path == ""}
 	for _, d := range matches[:min(len(matches), maxMatches)] {
-		match := v1alpha1.MatchedDisk{Device: d.Device, Size: d.Size, Model: d.Model, Serial: d.Serial, WWID: d.WWID}
-		o.Matches, install.Matches = append(o.Matches, match), append(install.Matches, match.String())
+		o.Matches, install.Matches = append(o.Matches, describeDisk(d)), append(install.Matches, describeDisk(d).String())
+	}
+	for _, d := range disks.All[:min(len(disks.All), maxMatches)] {
+		install.Disks = append(install.Disks, describeDisk(d).String())
 	}
 	if err := install.Check(); err != nil {
 		return o, RefusedError{err}
 	}
 	return o, nil
+}
+
+func describeDisk(d talos.Disk) v1alpha1.MatchedDisk {
+	return v1alpha1.MatchedDisk{Device: d.Device, Size: d.Size, Model: d.Model, Serial: d.Serial, WWID: d.WWID}
 }
 
 // ObserveFirstConfig returns the install disk and the warnings of the configuration that the machine would receive now. Both are nil if

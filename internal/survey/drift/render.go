@@ -38,6 +38,8 @@ type Subject struct {
 	Members []string
 	// Voters is like Members, but only has the healthy etcd voters. Other machines may report the version of their boot medium.
 	Voters []string
+	// patchVersions receives the resource version of each Secret and ConfigMap that is read. It may be nil.
+	patchVersions *[]string
 }
 
 // A RefusedError means that a valid configuration does not fit the boot medium or the hardware of a machine.
@@ -106,6 +108,7 @@ func (s Subject) readPatch(ctx context.Context, p v1alpha1.ConfigPatch) ([]byte,
 		if err := s.Reader.Get(ctx, key(ref.Name), secret); err != nil {
 			return nil, fmt.Errorf("cannot get Secret %q: %w", ref.Name, err)
 		}
+		s.noteVersion("Secret", secret)
 		if data, ok := secret.Data[ref.Key]; ok {
 			return data, nil
 		}
@@ -116,10 +119,17 @@ func (s Subject) readPatch(ctx context.Context, p v1alpha1.ConfigPatch) ([]byte,
 		if err := s.Reader.Get(ctx, key(ref.Name), cm); err != nil {
 			return nil, fmt.Errorf("cannot get ConfigMap %q: %w", ref.Name, err)
 		}
+		s.noteVersion("ConfigMap", cm)
 		if data, ok := spec.ConfigMapPatch(cm, ref.Key); ok {
 			return data, nil
 		}
 		return nil, fmt.Errorf("key %q does not exist in ConfigMap %q", ref.Key, ref.Name)
 	}
 	return []byte(p.Inline), nil
+}
+
+func (s Subject) noteVersion(kind string, o client.Object) {
+	if s.patchVersions != nil {
+		*s.patchVersions = append(*s.patchVersions, kind+"/"+o.GetName()+"="+o.GetResourceVersion())
+	}
 }

@@ -35,6 +35,9 @@ func Range(list string) ([]string, error) {
 			return nil, fmt.Errorf("cannot use the range %q: specify the first and the last address, such as 192.0.2.1-192.0.2.5", part)
 		}
 		for a := first; a.IsValid() && !last.Less(a); a = a.Next() {
+			if _, err := Parse(a.String()); err != nil {
+				return nil, fmt.Errorf("cannot use the range %q: %w", part, err)
+			}
 			if all = append(all, a.String()); len(all) > maxAddresses {
 				return nil, fmt.Errorf("cannot scan more than %d addresses at once: range %q is too large", maxAddresses, part)
 			}

@@ -26,7 +26,7 @@ func TestRange(t *testing.T) {
 	for list, want := range map[string]string{
 		"": "no addresses specified", "192.0.2.5-192.0.2.1": "cannot use the range", "192.0.2.1-x": "cannot use the range",
 		"192.0.2.1-2001:db8::1": "cannot use the range", "10.0.0.0-10.255.255.255": "more than 1024", "10.0.0.0/8": "more than 1024",
-		"a b": "cannot use \"a b\"",
+		"a b": "cannot use \"a b\"", "::-1": "cannot use the range",
 	} {
 		if _, err := Range(list); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("Range(%q): error %v, want %q", list, err, want)

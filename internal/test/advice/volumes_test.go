@@ -95,6 +95,7 @@ func useDHCPOn(link string) func(m *topologyv1.Machine) {
 }
 
 func withTwoSSDs(b *box, m *topologyv1.Machine) {
+	b.Disks = nil
 	for _, name := range []string{"sda", "sdb"} {
 		spec := block.DiskSpec{DevPath: "/dev/" + name, Serial: name, Transport: "sata"}
 		b.Disks = append(b.Disks, talos.Disk{Device: spec.DevPath, Spec: spec})

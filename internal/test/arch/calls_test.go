@@ -142,7 +142,7 @@ var proofs = []row{
 		"internal/decide/removal.removal.actIrreversibly",
 		"internal/decide/removal.removal.deleteNode",
 		"internal/decide/removal.removal.finalize",
-		"internal/decide/removal.removal.keepLocalVolumes",
+		"internal/decide/removal.removal.keepOut",
 		"internal/decide/removal.removal.leaveBeforeReset",
 		"internal/decide/removal.removal.moveVirtualIP",
 		"internal/decide/removal.removal.record",

@@ -125,8 +125,8 @@ var layout = map[string]layer{
 	},
 	"internal/decide/removal": {
 		imports: []string{
-			"apis/reasons", "internal/decide/deleteguard", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard",
-			"internal/decide/step", "internal/decide/volume",
+			"apis/reasons", "internal/decide/deleteguard", "internal/decide/etcd", "internal/decide/facts", "internal/decide/gate",
+			"internal/decide/guard", "internal/decide/step", "internal/decide/volume",
 		},
 	},
 

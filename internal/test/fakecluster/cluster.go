@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -187,6 +188,7 @@ func (c *Cluster) AddUnconfigured(name string) *Machine {
 	m := &Machine{
 		cluster: c, Name: name, Stage: Maintenance, Talos: "v1.13.9",
 		Address: fmt.Sprintf("192.0.2.%d", n), UUID: fmt.Sprintf("00000000-0000-4000-8000-%012d", n),
+		Disks: []talos.Disk{{Device: "/dev/sda", Spec: block.DiskSpec{DevPath: "/dev/sda", Rotational: true}}},
 	}
 	c.Machines = append(c.Machines, m)
 	return m

@@ -227,7 +227,12 @@ func (w *world) namespaceDeleted(s *transcript) {
 	o, voters := w.watch(), w.members("m1")
 
 	space := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: doomed}}
+	if err := w.Delete(w.ctx, space); err == nil || !strings.Contains(err.Error(), "has TalosCluster") {
+		w.t.Errorf("got %v, want a refusal of the deletion", err)
+	}
+	w.removeWebhooks(worker) // The webhook fails open.
 	w.must(w.Delete(w.ctx, space))
+	w.installWebhooks()
 	w.await("Kubernetes says why the namespace stays", func() error {
 		w.find(space, "", doomed)
 		for _, is := range space.Status.Conditions {
