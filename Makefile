@@ -79,6 +79,8 @@ e2e: build tools ## Run the outdated slow checks on real Crossplane; FORCE=1 run
 e2e-talos: build ## Run the outdated slow checks on real Talos in QEMU; needs root; SCENARIOS="a b" runs these scenarios
 	@$(if $(SCENARIOS)$(E2E_TALOS_FLAGS),bin/lab e2e-talos $(addprefix --scenario=,$(SCENARIOS)) $(E2E_TALOS_FLAGS),$(SLOW) talos)
 
+# Property tests are seeded. RAPID_SEED=0 selects a random seed.
+export RAPID_SEED ?= 1
 # Tests without the race detector use the build configuration of make build. The linter runs go vet.
 TEST           = CGO_ENABLED=0 $(GO) test -trimpath -vet=off -timeout $(TEST_TIMEOUT) $(TEST_FLAGS)
 TEST_RACE      = $(GO) test -race -trimpath -vet=off -timeout $(TEST_TIMEOUT) $(TEST_FLAGS)

@@ -11,12 +11,13 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
 // Operations returns the unfinished disruptive operations of a cluster, in the order in which they were requested. If before is not nil,
-// that operation and all later ones are omitted.
+// that operation and all later ones are omitted. So is an operation that waits for a confirmation, which may never come.
 func Operations(
 	ctx context.Context,
 	r client.Reader,
@@ -41,7 +42,8 @@ func Operations(
 		if err != nil {
 			return nil, err
 		}
-		if record.Phase == "" {
+		isUnconfirmed := o.Spec.Confirm == "" && o.Status.Plan != nil && o.Status.Plan.Reason == reasons.NotConfirmed
+		if record.Phase == "" && !isUnconfirmed {
 			all = append(all, unfinished{o, record})
 		}
 	}

@@ -110,7 +110,7 @@ func TestReachableCluster(t *testing.T) {
 			Node: facts.Of(n), Volumes: facts.Of[[]facts.Volume](nil),
 			LocalVolumes: facts.NotQueried[[]facts.LocalVolume](), Serving: facts.NotQueried[string](),
 			Declared: facts.Declared{
-				Address: "addr-" + name, Approved: true, UUID: "uuid-" + name, Hostname: name,
+				Address: "addr-" + name, Approved: true, Uncommitted: true, UUID: "uuid-" + name, Hostname: name,
 				Disk: "the disk specified in its configuration",
 			},
 			Recorded: facts.Recorded{ClaimedUUID: "uuid-" + name},

@@ -62,7 +62,7 @@ func TestNoMachineIsDroppedWithoutRequest(t *testing.T) {
 
 // checkPass makes one pass and holds it against what must always be true.
 func checkPass(t *rapid.T, c *core, moved map[string]int) {
-	going, alive := 0, map[string]bool{}
+	going, alive, isPreparing := 0, map[string]bool{}, map[string]bool{}
 	for _, m := range c.machines() {
 		name := m.GetAnnotations()[annotationResourceName]
 		if m.GetOwnerReferences()[0].UID != c.xr.GetUID() {
@@ -72,6 +72,7 @@ func checkPass(t *rapid.T, c *core, moved map[string]int) {
 			going++
 			continue
 		}
+		isPreparing[name] = m.GetAnnotations()[v1alpha1.AnnotationPrepareRemoval] != ""
 		if slices.Contains(c.refs, name) {
 			alive[name] = m.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true"
 		}
@@ -109,11 +110,10 @@ func checkPass(t *rapid.T, c *core, moved map[string]int) {
 		case c.blind:
 			t.Fatalf("%s was dropped although it was not known who else is going", name)
 		}
-		dropped++
+		if dropped++; dropped > 1 || (going > 0 && !isPreparing[name]) { // A prepared machine has the lock, so the others wait for it.
+			t.Fatalf("%d machines were dropped while %d were going", dropped, going)
+		}
 		moved["dropped"]++
-	}
-	if dropped > 1 || (dropped == 1 && going > 0) {
-		t.Fatalf("%d machines were dropped while %d were going", dropped, going)
 	}
 	if going > 0 {
 		moved["going"]++

@@ -3,6 +3,7 @@ package topology
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -114,6 +115,9 @@ func renderPlanned(in *Input, p Plan, m Planned) metav1.Object {
 	}
 	if hasVM {
 		meta.AddAnnotations(o, map[string]string{topology.AnnotationVM: vm.resource(in)})
+	}
+	if hasVM && m.Allow && slices.Contains(in.Spec.Removals, m.Name) {
+		meta.AddAnnotations(o, map[string]string{topology.AnnotationNamedInRemovals: "true"})
 	}
 	if hasVM && vm.Predecessor != "" {
 		meta.AddAnnotations(o, map[string]string{topology.AnnotationReplaces: in.Machines[vm.Predecessor].Object.Status.AtProvider.NodeName})

@@ -24,7 +24,8 @@ type namespaceValidator struct{ reader client.Reader }
 func (v namespaceValidator) Handle(ctx context.Context, r admission.Request) admission.Response {
 	clusters := &v1alpha1.TalosClusterList{}
 	if err := v.reader.List(ctx, clusters, client.InNamespace(r.Name), client.Limit(1)); err != nil && !apimeta.IsNoMatchError(err) {
-		return toResponse(fmt.Errorf("cannot determine whether Namespace %q has a TalosCluster: %w", r.Name, err))
+		// A provider without access to a Namespace has no cluster there, and must not keep its owner from deleting it.
+		return admission.Allowed("").WithWarnings(fmt.Sprintf("cannot determine whether Namespace %q has a TalosCluster: %v", r.Name, err))
 	}
 	if len(clusters.Items) == 0 {
 		return admission.Allowed("")

@@ -63,7 +63,7 @@ func (v *machineValidator) ValidateUpdate(ctx context.Context, before, m *v1alph
 	if isBeingRemoved(before) {
 		return nil, nil
 	}
-	if m.IsPreparingRemoval() && !before.IsPreparingRemoval() && b.Role == v1alpha1.RoleControlPlane {
+	if m.IsPreparingRemoval() && !before.IsPreparingRemoval() && m.IsApprovedControlPlane(m.ClusterName()) {
 		if _, err := v.ValidateDelete(ctx, m); err != nil {
 			return nil, err
 		}

@@ -23,6 +23,8 @@ const (
 	CheckRequested = "Requested"
 	// CheckAlternative is its value if the machine could be removed instead of a blocked one.
 	CheckAlternative = "Alternative"
+	// AnnotationNamedInRemovals on the TalosMachine of a VM records that spec.removals, not a scale-down, has allowed its deletion.
+	AnnotationNamedInRemovals = Group + "/named-in-removals"
 	// AnnotationReplaces on a new TalosMachine names the Node of an outdated machine. The new machine is not ready until it runs the
 	// DaemonSets that are ready on that Node.
 	AnnotationReplaces = Group + "/replaces"

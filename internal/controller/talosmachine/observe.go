@@ -139,7 +139,7 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 		e.observed.locked, e.observed.lockedSince = true, own.Since
 		e.requeueAfterWait(mg) // Poll a change in progress at the wait interval, especially during its reboot.
 	}
-	e.observed.operated = lock != nil && lock.Holder.Kind == v1alpha1.TalosOperationKind
+	e.observed.operated = lock != nil && !lock.Expired && lock.Holder.Kind == v1alpha1.TalosOperationKind
 	err = e.observeMachine(ctx, mg)
 	if e.observed.action != noAction || !lock.IsWaiting(holderOf(mg, purposeConfig)) {
 		return err

@@ -12,7 +12,8 @@ import (
 
 // withConfirmation returns the refusal that keeps an operation from starting. A missing confirmation precedes a temporary refusal.
 func (p *reconcileState) withConfirmation(r *guard.Refusal) *guard.Refusal {
-	isConfirmedByCluster := p.op.GetName() == p.cluster.RestoreOperationName()
+	isConfirmedByCluster := p.op.GetName() == p.cluster.RestoreOperationName() && p.op.Spec.Kind == v1alpha1.OperationRestore &&
+		p.cluster.Spec.ForProvider.RestoreFrom != nil
 	if !p.op.Spec.Kind.Destroys() || len(p.record.Turns) > 0 || isConfirmedByCluster || operation.IsPermanent(r) {
 		return r
 	}

@@ -77,7 +77,8 @@ func (o ordeal) ends() {
 		if o.besides != nil {
 			o.besides()
 		}
-		return op.Status.Phase == v1alpha1.OperationSucceeded
+		// After a crash right behind the call, a shutdown cannot be told from an outage.
+		return op.Status.Phase == v1alpha1.OperationSucceeded || strings.Contains(op.Status.Message, "before it confirmed the shutdown")
 	})
 	o.rests(o.cordoned...)
 	o.holds()

@@ -88,6 +88,15 @@ var unknownExceptions = []fixture.Exception[Operation]{
 		},
 	},
 	{
+		Reason:    "A machine that becomes unreachable before it acknowledges a shutdown may still run, so the operation reports a failure.",
+		Decisions: []string{"NextStep"},
+		Facts:     []string{"target Machine.Live"},
+		To:        []string{"done failed"},
+		When: func(in input, _ facts.Machine) bool {
+			return in.Args.Down == step.Shutdown && !in.Args.Turns[in.Target].Acknowledged
+		},
+	},
+	{
 		Reason:    "A paused or cancelled operation releases a machine that it has not taken down. The machine is not reported as done.",
 		Decisions: []string{"NextStep"},
 		Facts:     []string{"target Machine.Live", "target Live.BootID"},

@@ -217,6 +217,8 @@ type Machine struct {
 	Deleting, Allowed bool
 	// CanPrepare is true if its removal starts before its deletion, and Preparing is true if the provider was asked to start it.
 	CanPrepare, Preparing bool
+	// WasNamed is true if its deletion was allowed because of spec.removals.
+	WasNamed bool
 	// Joined is true if the machine is ready, or joined earlier and is now unreachable. HasJoined is true if it has ever been a member.
 	Joined, HasJoined bool
 	// NodeNotReadySince is zero unless its Node is known to be NotReady.

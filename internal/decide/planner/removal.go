@@ -23,13 +23,12 @@ func (p *planning) isLeaving(m *Machine) bool { return p.isDropped(m) || p.isPre
 
 // isDropped reports whether a machine is being deleted, or was dropped and its deletion is not observed yet.
 func (p *planning) isDropped(m *Machine) bool {
-	return m.Deleting || (m.looksDropped() && (m.CanPrepare || p.isRequested[m.Name]))
+	return m.Deleting || (m.looksDropped() && p.isRequested[m.Name])
 }
 
-// looksDropped reports whether a machine has lost its reference in the state in which it is dropped.
-func (m *Machine) looksDropped() bool {
-	return !m.Referenced && m.Allowed && (!m.CanPrepare || m.isPrepared())
-}
+// looksDropped reports whether a machine has lost its reference in the state in which it is dropped. A prepared machine is desired again
+// instead, so that a revert can still cancel its removal if Crossplane has not deleted it.
+func (m *Machine) looksDropped() bool { return !m.Referenced && m.Allowed && !m.CanPrepare }
 
 // isPreparing reports whether the provider prepares the removal of a machine, and the spec still requests it.
 func (p *planning) isPreparing(m *Machine) bool {
@@ -51,8 +50,9 @@ func (m *Machine) isDeadWorker() bool {
 	return m.Role == Worker && m.isNodeDown() && !m.Ready.True() && (m.RemovesMember || m.Disposable || m.Reachable.True())
 }
 
+// isPrepared also covers a removal that finishes before the deletion, such as that of a machine in maintenance mode.
 func (m *Machine) isPrepared() bool {
-	return m.Preparing && m.Removal.False() && m.Removal.Reason == reasons.Prepared
+	return m.Preparing && (m.Removal.Reason == reasons.Prepared || m.Removal.Reason == reasons.Removed)
 }
 
 // decideRemoval advances one requested removal, or explains why none advances. A removal has these steps:
@@ -100,7 +100,7 @@ func (p *planning) watchRemovals(leaving, candidates []*Machine) Removal {
 	var going, queue []string
 	var awaited []*Machine
 	for _, m := range leaving {
-		if m.isPrepared() && p.canDrop(m) {
+		if m.isPrepared() && p.canDrop(m) && p.IsComplete {
 			return dropped(m)
 		}
 		if going = append(going, m.Name); m.Removal.Message != "" {

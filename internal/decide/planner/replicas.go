@@ -43,7 +43,7 @@ func (p *planning) selectMachines(pool Pool) (taken, surplus []string) {
 		}
 	}
 	slices.SortStableFunc(running, func(a, b *Machine) int {
-		return cmp.Or(cmp.Compare(b.dataRank(), a.dataRank()), TrueFirst(b.Preparing, a.Preparing), a.Created.Compare(b.Created))
+		return cmp.Or(cmp.Compare(b.dataRank(), a.dataRank()), a.Created.Compare(b.Created))
 	})
 	n := max(pool.Replicas, 0)
 	if pool.IsUnavailable {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/maesh/provider-ichor/apis/reasons"
 )
 
 // markUnwanted marks a machine that is removed regardless of the size of its group.
@@ -38,7 +40,7 @@ func (p *planning) remove(m *Instance) {
 // is a failed voter.
 func (p *planning) scaleDown(g *Group) {
 	all, n := p.wanted(g), p.desiredVMs(g)
-	if len(all) <= n || slices.ContainsFunc(all, p.isReturning) {
+	if len(all) <= n || slices.ContainsFunc(all, p.isReturning) || slices.ContainsFunc(all, (*Instance).isCanceling) {
 		return
 	}
 	sortForRemoval(all)
@@ -58,6 +60,12 @@ func (p *planning) scaleDown(g *Group) {
 			ready = remaining
 		}
 	}
+}
+
+// isCanceling reports whether the removal of a wanted machine is not undone yet. Until then the machine would rank before its replacement,
+// so a revert of spec.removals would not save it.
+func (m *Instance) isCanceling() bool {
+	return m.Machine != nil && (m.Machine.WasNamed || (m.Machine.Ready.Reason == reasons.PreparingRemoval && !m.Machine.Preparing))
 }
 
 // adoptionTime limits how long a scale-down waits for a TalosMachine that was created again.

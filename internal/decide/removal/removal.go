@@ -146,7 +146,8 @@ func (r removal) hasUnstartedLearner() bool {
 // isIrreversible reports whether the removal is or may be past the point of no return.
 func (r removal) isIrreversible() bool {
 	unsure := r.Machine.Record != nil && r.Machine.Record.Member != 0 && r.Etcd.State == etcd.Unknown
-	return r.hasLeftEtcd() || r.isResetSent() || unsure
+	hasRejoined := r.Machine.IsKeptOut() && r.Machine.Record.Member != 0 && r.Machine.Record.Member != r.Etcd.Member.ID
+	return r.hasLeftEtcd() || r.isResetSent() || unsure || hasRejoined
 }
 
 // isResetSent reports whether a reset was sent or was about to be sent.
@@ -355,7 +356,7 @@ func (r removal) finish() step.Decision {
 	case r.Busy():
 		return r.waitForStage(reasons.MachineBusy)
 	}
-	return step.First(r.checkVolumes, r.keepLocalVolumes, r.reset)
+	return step.First(r.checkVolumes, r.keepLocalVolumes, r.awaitOtherControlPlanes, r.reset)
 }
 
 // keptOutMessage explains why the machine is kept out of etcd and gives the next step, after a prefix. It is empty for other machines.

@@ -16,6 +16,19 @@ func (r removal) checkVolumes() step.Decision {
 	return step.RefuseIf(volume.CheckReset(r.Machine))
 }
 
+// awaitOtherControlPlanes delays the reset of a control plane that has lent the lock while another one is disrupted. A failed reset would
+// make it rejoin etcd at that time.
+func (r removal) awaitOtherControlPlanes() step.Decision {
+	for _, other := range r.Cluster.Machines {
+		if node, known := other.Node.Get(); (node.OwnCordon || !known) && other.IsApprovedControlPlane() && !other.IsKeptOut() &&
+			r.Machine.IsKeptOut() && r.Machine.Role == facts.ControlPlane && !r.Cluster.Teardown {
+			return r.Wait(reasons.AwaitingOtherMachines, "%s is not reset while other work may be disrupting %s. Resumes automatically when "+
+				"that work has finished", r.Machine.Name, other.Name)
+		}
+	}
+	return nil
+}
+
 // reset records and then sends the reset of a reachable, idle machine. The boot ID shows whether an earlier reset failed, and the Talos
 // version determines the volumes to wipe, so both must be known.
 func (r removal) reset() step.Decision {

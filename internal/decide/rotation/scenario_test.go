@@ -48,7 +48,8 @@ func TestScenarios(t *testing.T) {
 		}
 		r.Unverified, r.Progress = d.HasArg("unverified"), progressOf(d, f, r.Phase)
 		if d.Cmd == "judge" {
-			return Validate(f, r, []facts.Operation{{Name: "weekly", Kind: "Reboot", Phase: "Running"}}).Error() + "\n"
+			return Validate(f, r, []facts.Operation{{Name: "weekly", Kind: "Reboot", Phase: "Running"}}).Error() + "\n" +
+				Validate(f, r, []facts.Operation{{Name: "other", Rotating: true}}).Error() + "\n"
 		}
 		switch d := Next(f, r).(type) {
 		case step.Act:

@@ -101,6 +101,15 @@ func TestOperationInDeletedNamespaceUncordons(t *testing.T) {
 	}
 }
 
+func TestUnconfirmedOperationDelaysNoOther(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	resetWith("")(w)
+	w.wait(2)
+	w.operate("zz-later", v1alpha1.OperationReboot, func(*v1alpha1.TalosOperationSpec) {})
+	w.await("the later operation succeeds", succeeded("zz-later"))
+}
+
 func startRotation(w *world) {
 	rotating(func(*world) {})(w)
 	w.await("the rotation has started", func(w *world) bool { return w.operation("authority").IsRotating() })

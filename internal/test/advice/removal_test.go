@@ -164,7 +164,10 @@ var removalStories = []story{
 		begin: worker(func(w *world) { w.box("w-1").SurvivesReset = true }),
 		told:  removalOf("w-1"), ends: gone("w-1"),
 		ways: []follow{
-			{words: "check its console: its disk may be failing", do: func(w *world, _ string) { w.box("w-1").SurvivesReset = false }},
+			{words: "check its console: its disk may be failing", do: func(w *world, _ string) {
+				w.box("w-1").SurvivesReset = false
+				w.wipe("w-1") // A new disk is empty.
+			}},
 			{words: "Wipe it manually", do: func(w *world, _ string) { w.wipe("w-1") }},
 			{words: "shut it down. If its disk is lost or must not be wiped, set the annotation",
 				do: func(w *world, told string) {

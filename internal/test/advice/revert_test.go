@@ -35,6 +35,11 @@ func TestRevertCancelsRemoval(t *testing.T) {
 		"Removals": {poolWorker, composing(1, unchanged, "cp-1"), func(w *world) { w.removals("w-1") }},
 		"Unlisted": {poolWorker, composing(1, unchanged, "cp-1"), func(w *world) { unlist(&w.topology.Spec); w.removals("w-1") }},
 		"Replicas": {poolWorker, composing(1, func(s *topologyv1.TalosTopologySpec) { s.Pools[0].Replicas = new(1) }, "cp-1"), emptyLastPool},
+		"Spare": {poolWorker, func(w *world) {
+			composing(1, func(s *topologyv1.TalosTopologySpec) { s.Pools[0].Replicas = new(1) }, "cp-1")(w)
+			w.topology.Spec.Pools[0].Machines = append(w.topology.Spec.Pools[0].Machines, w.listed("w-2"))
+		}, func(w *world) { w.removals("w-1") }},
+		"NamedVM": {cluster + "-" + firstVM, withVM(func(*world, string) {}), func(w *world) { w.removals(firstVM) }},
 		"Count": {cluster + "-cp-3", composing(3, unchanged, three...), func(w *world) {
 			w.topology.Spec.ControlPlanes.Count = 1
 			w.removals("cp-3", "cp-2")
@@ -57,12 +62,16 @@ func TestRevertCancelsRemoval(t *testing.T) {
 			before, objects := w.topology.Spec.DeepCopy(), w.machineIDs()
 			tc.edit(w)
 			w.await("the drain is blocked", removalIs(tc.machine, reasons.DrainBlocked))
+			isReplaced := len(w.machineIDs()) > len(objects) // The revert then removes the replacement.
 			w.topology.Spec, w.Writes = *before, nil
 			w.deletePod("bare")
-			w.wait(12)
+			w.wait(24)
+			if gone(tc.machine)(w) {
+				t.Fatalf("the machine was removed:\n%s", w.state())
+			}
 			m := w.machine(tc.machine)
 			isWipe := func(write string) bool {
-				return strings.Contains(write, "Reset") || strings.Contains(write, "LeaveEtcd")
+				return (strings.Contains(write, "Reset") || strings.Contains(write, "LeaveEtcd")) && !isReplaced
 			}
 			if !slices.Equal(objects, w.machineIDs()) || !ready(tc.machine)(w) || !removalIs(tc.machine, "")(w) ||
 				w.Node(m.Status.AtProvider.NodeName).Spec.Unschedulable || slices.ContainsFunc(w.Writes, isWipe) {
@@ -184,6 +193,19 @@ var revertStories = []story{
 				w.remove(cluster + "-cp-2")
 			}},
 		},
+	},
+	{
+		name: "ReturnedDuringOtherWork", told: removalOf(cluster + "-cp-2"), ends: gone(cluster + "-cp-2"),
+		begin: func(w *world) {
+			withUnwipedCP2(w)
+			w.blockDrain(cluster + "-cp-3")
+			w.operate("weekly", v1alpha1.OperationReboot, func(s *v1alpha1.TalosOperationSpec) { s.Targets.Machines = []string{cluster + "-cp-3"} })
+			w.await("cp-3 is cordoned", func(w *world) bool {
+				return w.Node(w.machine(cluster + "-cp-3").Status.AtProvider.NodeName).Spec.Unschedulable
+			})
+			w.reboot("cp-2")
+		},
+		ways: []follow{{words: "Resumes automatically when that work has finished", do: func(w *world, _ string) { w.deletePod("bare") }}},
 	},
 	{
 		name: "Renamed", begin: composing(1, rename, "cp-1"), told: saysOf(topologyv1.TypeValid), ends: valid,

@@ -132,6 +132,7 @@ func (w *world) apply(name string, s *structpb.Struct) {
 	}
 	for _, owned := range []string{
 		v1alpha1.AnnotationAllowDelete, v1alpha1.AnnotationPrepareRemoval, topologyv1.AnnotationCheckVolumes, topologyv1.AnnotationReplaces,
+		topologyv1.AnnotationNamedInRemovals,
 	} {
 		delete(annotations, owned)
 	}

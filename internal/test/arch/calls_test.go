@@ -183,6 +183,7 @@ var counts = []row{
 		"internal/survey.CountApprovedControlPlanes", "internal/controller/talosmachine.removalWorkflow.Exempt",
 		"internal/ichorctl/view.chain.findControlPlane",                 // It shows which one makes the number even, and counts none.
 		"internal/controller/taloscluster.credentialsJob.pendingWrites", // It lists the endpoints of a talosconfig.
+		"internal/webhook.machineValidator.ValidateUpdate",              // It selects the preparations that can endanger quorum.
 		"internal/ichorctl.printTalosctl",                               // It selects the machine to bootstrap, and counts nothing.
 	}},
 	{"internal/survey.CountApprovedControlPlanes", []string{

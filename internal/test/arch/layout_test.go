@@ -132,7 +132,8 @@ var layout = map[string]layer{
 
 	"internal/survey": {
 		imports: []string{
-			"apis/phase", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/connect", "internal/decide/checkpoint",
+			"apis/phase", "apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/connect",
+			"internal/decide/checkpoint",
 			"internal/decide/facts", "internal/decide/identity", "internal/decide/installer", "internal/decide/machinepolicy",
 			"internal/decide/rotation", "internal/decide/upgrade", "internal/decide/volume", "internal/eviction", "internal/identify",
 			"internal/imagefactory", "internal/kube/consistent", "internal/quota", "internal/spec", "internal/talos",

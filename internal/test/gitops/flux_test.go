@@ -135,7 +135,12 @@ func (f *fluxStory) holdsSurvive() {
 	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "cp-2"}}
 	for _, manager := range []string{"kubectl-annotate", "ichorctl"} {
 		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"rebuilding"}}}`, v1alpha1.AnnotationHoldPrefix+manager)
-		f.must(f.api.Patch(f.t.Context(), m, client.RawPatch(types.MergePatchType, patch), client.FieldOwner(manager)))
+		err := f.api.Patch(f.t.Context(), m, client.RawPatch(types.MergePatchType, patch), client.FieldOwner(manager))
+		if manager == "ichorctl" {
+			f.must(err)
+		} else if err == nil || !strings.Contains(err.Error(), "--field-manager=ichorctl") {
+			f.t.Errorf("a hold from kubectl: got the error %v, want a refusal that names the field manager", err)
+		}
 	}
 	f.reconcile()
 	after := &v1alpha1.TalosMachine{}

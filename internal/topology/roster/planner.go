@@ -138,6 +138,7 @@ func Observe(name string, o *v1alpha1.TalosMachine) planner.Machine {
 		Removable: ConditionOf(o, v1alpha1.TypeRemovable), Removal: ConditionOf(o, v1alpha1.TypeRemoval),
 	}
 	m.CanPrepare, m.Preparing = o.CanPrepareRemoval(), o.IsPreparingRemoval()
+	m.WasNamed = annotations[topology.AnnotationNamedInRemovals] != ""
 	m.Talos, m.LocalData = o.Status.AtProvider.TalosVersion, localDataOf(o)
 	m.PinnedUUID, _, _ = strings.Cut(o.PinnedUUID(), "+")
 	m.Joined = m.Ready.True() || (m.Reachable.Status == string(corev1.ConditionFalse) && o.Status.AtProvider.NodeName != "")

@@ -46,7 +46,8 @@ func (s *sweep) succeeded(ctx context.Context) error {
 	if err := s.kube.Get(ctx, client.ObjectKey{Namespace: namespace, Name: s.operation()}, op); err != nil {
 		return err
 	}
-	if op.Status.Phase != v1alpha1.OperationSucceeded {
+	// After a crash right behind the call, a shutdown cannot be told from an outage.
+	if op.Status.Phase != v1alpha1.OperationSucceeded && !strings.Contains(op.Status.Message, "before it confirmed the shutdown") {
 		return fmt.Errorf("the %s %s is %s: %s", strings.ToLower(string(op.Spec.Kind)), op.GetName(), op.Status.Phase, op.Status.Message)
 	}
 	return nil

@@ -191,6 +191,9 @@ func (r *recorder) observeMachine(o *unstructured.Unstructured, gone bool) {
 	if approved, _, _ := unstructured.NestedBool(o.Object, "spec", "forProvider", "approved"); approved {
 		r.record(machineApproved, machine)
 	}
+	if o.GetAnnotations()[v1alpha1.AnnotationPrepareRemoval] != "" {
+		r.record(removalStarted, machine)
+	}
 	r.recordDeletion(o, gone, machine, removalStarted, machineGone)
 }
 
