@@ -88,7 +88,7 @@ func (p *Poller) Covers(key types.NamespacedName) bool {
 	return p.clusters[key] != nil && p.clusters[key].probe != nil
 }
 
-// Wake enqueues a cluster if it is idle, because one of its control planes or operations has changed. Other clusters are polled soon anyway.
+// Wake enqueues a cluster if it is idle, because one of its control planes or operations has changed. Others are polled soon anyway.
 func (p *Poller) Wake(key types.NamespacedName) {
 	if p.Covers(key) {
 		p.enqueueCluster(key)

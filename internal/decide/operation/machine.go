@@ -85,7 +85,6 @@ func isAbandoned(f facts.Cluster, m facts.Machine, o Operation) bool {
 func checkResult(m facts.Machine, o Operation) string {
 	live, reachable := m.Live.Get()
 	boot, known := live.BootID.Get()
-	talos, _ := live.TalosVersion.Get()
 	turn := o.Turns[m.ID]
 	switch {
 	case live.Mode == facts.Maintenance && o.Down != step.Reset:
@@ -99,9 +98,17 @@ func checkResult(m facts.Machine, o Operation) string {
 		return m.Name + " has started again after the shutdown. Check the power settings of the machine"
 	case o.Down == step.Reset:
 		return m.Name + " still has its configuration after the reset. Check its console and talosctl dmesg"
-	case o.Down == step.Rollback && talos == turn.Talos:
+	case o.Down == step.Rollback:
+		return checkRollback(m, live, o)
+	}
+	return ""
+}
+
+func checkRollback(m facts.Machine, live facts.Live, o Operation) string {
+	switch talos, _ := live.TalosVersion.Get(); {
+	case talos == o.Turns[m.ID].Talos:
 		return fmt.Sprintf("%s still runs Talos %s after the rollback. Check its console and talosctl dmesg", m.Name, talos)
-	case o.Down == step.Rollback && o.RollbackTo != "" && talos != o.RollbackTo:
+	case o.RollbackTo != "" && talos != o.RollbackTo:
 		return fmt.Sprintf("%s runs Talos %s instead of %s after the rollback", m.Name, talos, o.RollbackTo)
 	}
 	return ""

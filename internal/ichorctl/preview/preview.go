@@ -213,7 +213,7 @@ func addChange(all []Change, machine string, c Change) []Change {
 func changesOf(name string, before, after ClusterObjects) (ofVM, ofMachine Change, err error) {
 	ofVM = Change{Effect: after.vms[name].effect, Diff: after.vms[name].cause}
 	was := before.Machines[name]
-	if was != nil && was.IsPreparingRemoval() && after.topology != nil && ofVM.Effect == "" && !after.wiped[name] {
+	if ofVM.Effect == "" && cancelsRemoval(name, before, after) {
 		ofVM.Effect = Stays
 	}
 	switch {
@@ -231,6 +231,12 @@ func changesOf(name string, before, after ClusterObjects) (ofVM, ofMachine Chang
 		}
 	}
 	return ofVM, ofMachine, err
+}
+
+// cancelsRemoval reports whether the manifests no longer request a removal that is being prepared.
+func cancelsRemoval(name string, before, after ClusterObjects) bool {
+	was := before.Machines[name]
+	return was != nil && was.IsPreparingRemoval() && after.topology != nil && !after.wiped[name]
 }
 
 // changeOf returns the change of one machine. The effect is empty if the machine would not change.

@@ -174,7 +174,7 @@ func CheckDuplicates(machines []Machine) error {
 	return nil
 }
 
-// RemovalWarnings returns a warning for each name that an edit adds to spec.removals, if it matches no machine. exists takes an object name.
+// RemovalWarnings returns a warning for each name that an edit adds to spec.removals and no machine has. exists takes an object name.
 func RemovalWarnings(cluster string, before, now []string, exists func(string) bool) (all []string) {
 	for _, name := range now {
 		if slices.Contains(before, name) || exists(cluster+"-"+name) {
