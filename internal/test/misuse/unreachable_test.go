@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -83,18 +82,7 @@ func (w *world) diskThatIsNotWiped(s *transcript) {
 
 	w.fleet.Machine("m5").PowerOn()
 	w.apply(machineManifest(ns, cluster, fourth, "controlplane", 5))
-	// Its boot waits for its etcd, and etcd wants it no more.
-	w.awaitReason(m, ns, fourth, v1alpha1.TypeReachable, reasons.Answering)
-	w.awaitReason(m, ns, fourth, xpv2.TypeReady, reasons.Booting)
-	w.await("it is known that etcd does not list the machine", func() error { // Its time counts from then on.
-		w.find(m, ns, fourth)
-		if e := m.Status.AtProvider.Etcd; e == nil || (e.State != v1alpha1.EtcdAbsent && e.State != v1alpha1.EtcdRemoved) {
-			return fmt.Errorf("its member is %+v", e)
-		}
-		return nil
-	})
-	w.clock.step(6 * time.Minute) // It may have waited for something else until then.
-	w.awaitMessage(m, ns, fourth, xpv2.TypeReady, "data of a removed member")
+	w.awaitReason(m, ns, fourth, xpv2.TypeReady, reasons.ReturnedUnwiped)
 	w.unharmed(w.watch(), left)
 	o.expect("m1 EtcdRemoveMemberByID")
 	s.condition("TalosMachine cp-4, declared anew, with old data", m, xpv2.TypeReady)
