@@ -31,7 +31,7 @@ func (w *world) deletedBeforeTheFirstObserve(s *transcript) {
 	}
 	s.says("kubectl delete, while no provider runs", out)
 
-	w.removeWebhooks(worker)
+	w.removeWebhooks(ns, worker)
 	if out, err := w.kubectl("", "delete", "talosmachine", worker, "-n", ns); err != nil {
 		w.t.Errorf("an object that nothing holds was not deleted: %s", out)
 	}
@@ -61,11 +61,12 @@ func (w *world) letGo(names ...string) {
 }
 
 // removeWebhooks deletes the webhooks, and waits until the API server would admit the deletion of a protected machine.
-func (w *world) removeWebhooks(protected string) {
+func (w *world) removeWebhooks(namespace, protected string) {
 	w.t.Helper()
 	w.must(w.DeleteAllOf(w.ctx, &admissionv1.ValidatingWebhookConfiguration{}))
 	w.await("the API server no longer calls the webhooks", func() error {
-		return w.Delete(w.ctx, &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: protected}}, client.DryRunAll)
+		return w.Delete(w.ctx, &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: protected}},
+			client.DryRunAll)
 	})
 }
 
@@ -106,7 +107,7 @@ func (w *world) unharmed(o observer, voters []string) {
 // at admission is said again in the machines' own conditions, and holds.
 func (w *world) prunePastTheWebhooks(s *transcript) {
 	o, voters := w.watch(), w.members("m1")
-	w.removeWebhooks(controlPlanes[0])
+	w.removeWebhooks(ns, controlPlanes[0])
 	if out, err := w.prune(); err != nil {
 		w.t.Fatalf("the prune was refused without webhooks: %s", out)
 	}

@@ -230,7 +230,7 @@ func (w *world) namespaceDeleted(s *transcript) {
 	if err := w.Delete(w.ctx, space); err == nil || !strings.Contains(err.Error(), "has TalosCluster") {
 		w.t.Errorf("got %v, want a refusal of the deletion", err)
 	}
-	w.removeWebhooks(worker) // The webhook fails open.
+	w.removeWebhooks(doomed, "only") // The webhook fails open.
 	w.must(w.Delete(w.ctx, space))
 	w.installWebhooks()
 	w.await("Kubernetes says why the namespace stays", func() error {

@@ -221,6 +221,26 @@ func (u *releaseUpgrade) readStates(ctx context.Context) (map[string]machineStat
 	return states, nil
 }
 
+// checkNoCheckpoint requires that the upgrade itself stores no checkpoint. The first one follows the end of the removal.
+func (u *releaseUpgrade) checkNoCheckpoint(ctx context.Context) error {
+	err := u.await(ctx, "the TalosCluster has adopted the state of its machines", func(ctx context.Context) error {
+		c := &v1alpha1.TalosCluster{}
+		err := u.object(ctx, u.cluster, c)
+		if recorded := c.GetAnnotations()[v1alpha1.AnnotationCheckpoint]; !strings.HasPrefix(recorded, `{"at":0,`) {
+			return errors.Join(fmt.Errorf("it has the checkpoint %q", recorded), err)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	calls, err := u.lab.Fleet.RPCs(ctx, u.lastCall)
+	if slices.ContainsFunc(calls, func(c lab.RPC) bool { return strings.HasSuffix(c.Method, "MetaWrite") }) {
+		return errors.New("a machine has received a checkpoint")
+	}
+	return err
+}
+
 // finishRemoval lets the reset start. The removal must still be in progress, or the test would not cover it.
 func (u *releaseUpgrade) finishRemoval(ctx context.Context) error {
 	checkDeleting := func(ctx context.Context, want bool) error {
@@ -230,7 +250,7 @@ func (u *releaseUpgrade) finishRemoval(ctx context.Context) error {
 		}
 		return err
 	}
-	if err := checkDeleting(ctx, true); err != nil {
+	if err := errors.Join(u.checkNoCheckpoint(ctx), checkDeleting(ctx, true)); err != nil {
 		return err
 	}
 	fleet, err := u.lab.Fleet.Machines(ctx)
@@ -254,10 +274,6 @@ func (u *releaseUpgrade) checkUnchanged(ctx context.Context) error {
 	}
 	if diff := cmp.Diff(u.before, after); diff != "" {
 		return fmt.Errorf("the machines have changed (-before, +after):\n%s", diff)
-	}
-	calls, err := u.lab.Fleet.RPCs(ctx, u.lastCall)
-	if slices.ContainsFunc(calls, func(c lab.RPC) bool { return strings.HasSuffix(c.Method, "MetaWrite") }) {
-		return errors.New("a machine has received a checkpoint")
 	}
 	for name := range after {
 		err = errors.Join(err, probe.Untouched(ctx, u.lab.Fleet, name, u.lastCall))
