@@ -47,6 +47,8 @@ type recorder struct {
 	conditions map[string]string
 	cluster    string
 	workload   kubernetes.Interface
+	// settleEnds holds the latest time at which the DaemonSet pods of each replacement have run long enough.
+	settleEnds map[string]time.Time
 	// throttled is true if Crossplane's circuit breaker has opened.
 	throttled bool
 }
@@ -64,6 +66,7 @@ func startRecorder(ctx context.Context, l *lab.Lab, monitor *vm.Monitor, notify 
 	r := &recorder{
 		fleet: l.Fleet, monitor: monitor, notify: notify, log: log,
 		machines: map[string]string{}, vms: map[string]bool{}, conditions: map[string]string{},
+		settleEnds: map[string]time.Time{},
 	}
 	factory := dynamicinformer.NewDynamicSharedInformerFactory(client, 0)
 	for resource, observe := range map[schema.GroupVersionResource]func(*unstructured.Unstructured, bool){
@@ -191,10 +194,27 @@ func (r *recorder) observeMachine(o *unstructured.Unstructured, gone bool) {
 	if approved, _, _ := unstructured.NestedBool(o.Object, "spec", "forProvider", "approved"); approved {
 		r.record(machineApproved, machine)
 	}
+	r.observeSettling(o, machine)
 	if o.GetAnnotations()[v1alpha1.AnnotationPrepareRemoval] != "" {
 		r.record(removalStarted, machine)
 	}
 	r.recordDeletion(o, gone, machine, removalStarted, machineGone)
+}
+
+// podSettle is how long the DaemonSet pods of a replacement must run before it is ready, with the default intervals.
+const podSettle = 30 * time.Second
+
+// observeSettling records the end of that time. A later report of the provider counts as a wait.
+func (r *recorder) observeSettling(o *unstructured.Unstructured, machine string) {
+	r.state.Lock()
+	end, isSettling := r.settleEnds[machine]
+	if !isSettling && strings.Contains(fmt.Sprint(o.Object["status"]), "has only just started pod") {
+		r.settleEnds[machine] = time.Now().Add(podSettle)
+	}
+	r.state.Unlock()
+	if isSettling && wants(o, "Ready", "True") == nil {
+		r.recordAt(time.Now().Add(min(time.Until(end), 0)), podsSettled, machine)
+	}
 }
 
 func (r *recorder) observeCluster(o *unstructured.Unstructured, gone bool) {

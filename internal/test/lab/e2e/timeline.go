@@ -58,6 +58,7 @@ const (
 	deleteAccepted  milestone = "delete accepted"
 	clusterDeleting milestone = "TalosCluster deletion"
 	clusterGone     milestone = "TalosCluster gone"
+	podsSettled     milestone = "DaemonSet pods settled"
 )
 
 // An event is one occurrence of a milestone. Its subject is the name of a simulated machine, a cluster or a fault.
@@ -91,7 +92,10 @@ func measures() []measure {
 		{end: published, own: of{apiServing}},
 		{end: settled, shared: of{nodeReady, etcdHealthy, vmGone}},
 		{end: faultReported, own: of{faultChanged}},
-		{end: removalStarted, shared: of{edited, repairDue, nodeReady, etcdHealthy, machineGone, deleteAccepted, clusterGone}, collected: true},
+		{
+			end: removalStarted, collected: true,
+			shared: of{edited, repairDue, nodeReady, etcdHealthy, podsSettled, machineGone, deleteAccepted, clusterGone},
+		},
 		// Machines are removed one at a time. The wait includes the drain and the etcd member removal. A teardown resets all machines
 		// before their TalosMachines are deleted.
 		{end: resetSent, own: of{removalStarted}, shared: of{clusterDeleting, resetSent}},
