@@ -8,12 +8,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"k8s.io/client-go/rest"
-	"k8s.io/utils/clock"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -46,7 +44,6 @@ type world struct {
 	dir   string
 	api   *labkube.ControlPlane
 	fleet *simulator.Fleet
-	clock *shiftedClock
 	hook  *kit.Hook
 	log   *logbook
 	// secrets of all clusters, which nothing that people see may have.
@@ -66,7 +63,7 @@ func newWorld(t *testing.T) *world {
 	}
 	ctx, cancel := context.WithDeadline(context.Background(), end.Add(-time.Minute)) // Before go test gives up, and leaves all this running.
 	t.Cleanup(cancel)
-	w := &world{t: t, life: t, ctx: ctx, dir: t.TempDir(), clock: &shiftedClock{}, log: &logbook{}, secrets: probe.Secrets{}, stop: func() {}}
+	w := &world{t: t, life: t, ctx: ctx, dir: t.TempDir(), log: &logbook{}, secrets: probe.Secrets{}, stop: func() {}}
 	ctrl.SetLogger(w.log.logger())
 	w.write("audit-policy.yaml", auditPolicy)
 	w.api = kit.Management(ctx, t, labkube.Options{
@@ -133,17 +130,6 @@ func (w *world) apply(manifests ...string) {
 		w.t.Fatalf("kubectl apply: %v: %s", err, out)
 	}
 }
-
-// A shiftedClock is the real clock, ahead by as much as a test says: to wait for minutes without waiting.
-type shiftedClock struct {
-	clock.RealClock
-
-	ahead atomic.Int64
-}
-
-func (c *shiftedClock) Now() time.Time                  { return time.Now().Add(time.Duration(c.ahead.Load())) }
-func (c *shiftedClock) Since(t time.Time) time.Duration { return c.Now().Sub(t) }
-func (c *shiftedClock) step(d time.Duration)            { c.ahead.Add(int64(d)) }
 
 // as is a configuration to reach the API server as somebody whom only roles allow anything.
 func (w *world) as(name string) *rest.Config {

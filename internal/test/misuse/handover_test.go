@@ -9,6 +9,7 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/clock"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 
@@ -84,7 +85,7 @@ func (w *world) startReplica(name string, hook *kit.Hook) (stop func()) {
 		o.LeaderElection, o.LeaderElectionResourceLockInterface, o.LeaderElectionReleaseOnCancel = true, lease, true
 	})
 	o := product.Options(w.life, poll)
-	o.Logger, o.Clock, o.Wait, o.Shard = logging.NewLogrLogger(w.log.logger()), w.clock, pause, s
+	o.Logger, o.Clock, o.Wait, o.Shard = logging.NewLogrLogger(w.log.logger()), clock.RealClock{}, pause, s
 	end := product.Start(w.ctx, w.life, mgr, o, hook)
 	l := &coordinationv1.Lease{}
 	w.await(name+" says that it is there", func() error {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/logging"
+	"k8s.io/utils/clock"
 	ctrl "sigs.k8s.io/controller-runtime"
 
 	"github.com/maesh/provider-ichor/internal/test/kit"
@@ -46,7 +47,7 @@ func (w *world) startProvider() {
 		o.LeaderElectionReleaseOnCancel = true
 	})
 	o := product.Options(w.life, poll)
-	o.Logger, o.Clock, o.Wait = logging.NewLogrLogger(w.log.logger()), w.clock, pause
+	o.Logger, o.Clock, o.Wait = logging.NewLogrLogger(w.log.logger()), clock.RealClock{}, pause
 	stop := product.Start(w.ctx, w.life, mgr, o, w.hook)
 	w.stop = func() {
 		w.running, w.stop = false, func() {}
