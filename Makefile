@@ -98,6 +98,8 @@ NOT_UNIT       = ./internal/webhook $(addprefix ./internal/test/,advice model mi
 # Packages that run with the race detector, the slowest first. The race parts of make slow run the slower concurrent packages.
 CONCURRENT     = ./internal/test/faults ./internal/webhook ./internal/survey ./internal/controller ./internal/act ./internal/connect \
                  ./internal/disruption ./internal/snapshotstore ./internal/talos $(filter ./internal/kube/% %/watch,$(PACKAGES))
+# Webhook tests that render many configurations, which takes several times as long with the race detector. race-controllers includes them.
+RENDERS        = ^Test(LargeTopology|AdmissionAgreesWithDiff)$$
 # Packages whose tests check only the labs. The parts race-labs and race-simulator run them.
 LABS           = $(filter-out %/lab/crossplane,$(filter ./internal/test/lab% ./internal/test/simulator%,$(PACKAGES)))
 # Packages that only compute and have no deadlines.
@@ -109,25 +111,28 @@ test-unit: ## Run the tests that need no external program, without the crash swe
 
 .PHONY: test
 test: tools ## Run all required tests; TEST_FLAGS=-count=1 ignores cached results
-	@$(IN_TMPDIR) $(MAKE) --no-print-directory --keep-going -j2 test-with-deadlines test-cpu
+	@$(IN_TMPDIR) GOGC=400 $(MAKE) --no-print-directory --keep-going -j3 test-with-deadlines test-cpu test-contract
 
 # Tests on real etcd members and API servers have deadlines, so only two packages run at a time: under more load, etcd members miss their
-# heartbeats. These tests mostly wait, and test-cpu uses the idle time at the lowest priority.
-.PHONY: test-with-deadlines test-suites test-race test-cpu
+# heartbeats. test-cpu uses the idle time at the lowest priority, and test-contract needs almost no CPU time.
+.PHONY: test-with-deadlines test-suites test-race test-cpu test-contract
 test-with-deadlines:
 	@status=0; $(MAKE) --no-print-directory test-suites || status=$$?; $(MAKE) --no-print-directory test-race && exit $$status
 
 test-suites:
 	@$(TEST) -p $(TEST_PARALLEL) -skip $(SWEEPS) ./internal/test/misuse $(filter-out $(CONCURRENT) $(CPU_BOUND) $(LABS),$(PACKAGES))
-	@$(TEST) -run '^Test(Contract|ManualInstallsOnlyReleaseFiles|EveryOperation)$$' $(addprefix ./internal/test/,simulator lab/e2e lab/crashsweep)
+	@$(TEST) -run '$(RENDERS)' ./internal/webhook
+
+test-contract:
+	@$(TEST) -p 1 -run '^Test(Contract|ManualInstallsOnlyReleaseFiles|EveryOperation)$$' $(addprefix ./internal/test/,simulator lab/e2e lab/crashsweep)
 
 test-race:
-	@$(TEST_RACE) -p $(TEST_PARALLEL) $(CONCURRENT)
+	@$(TEST_RACE) -p $(TEST_PARALLEL) -skip '$(RENDERS)' $(CONCURRENT)
 	@$(TEST_RACE) -run '^TestRemovalSurvivesCrashes$$|Watch' ./internal/controller/talosmachine
 
 test-cpu:
-	@GOGC=400 nice -n 19 env $(TEST) -run $(SWEEPS) $(SWEPT)
-	@GOGC=400 nice -n 19 env $(TEST) $(CPU_BOUND)
+	@nice -n 19 env $(TEST) -run $(SWEEPS) $(SWEPT)
+	@nice -n 19 env $(TEST) $(CPU_BOUND)
 
 .PHONY: compat
 compat: ## Check the documented interfaces of the latest release, and the stored data of all releases; needs the Git history
