@@ -66,7 +66,7 @@ func runDemo(ctx context.Context, bin string, speed int, o demo.Options) error {
 	if err := runJobChapters(ctx, bin, slices.Sorted(maps.Keys(jobChapters))); err != nil {
 		return err
 	}
-	return runE2E(ctx, bin, e2e.Short)
+	return runE2E(ctx, bin, e2e.Options{Part: e2e.Short})
 }
 
 // runSelectedChapters runs the job chapters first, because the other chapters can leave their lab running.

@@ -34,17 +34,20 @@ func addE2E(app *kingpin.Application, bin string) command {
 	return command{
 		clause:  c,
 		timeout: func() time.Duration { return timeoutUnless(e2e.Part(*part) == e2e.Practice) },
-		run:     func(ctx context.Context) error { return runE2E(ctx, bin, e2e.Part(*part), *skip...) },
+		run: func(ctx context.Context) error {
+			return runE2E(ctx, bin, e2e.Options{Part: e2e.Part(*part), Skip: *skip})
+		},
 	}
 }
 
-func runE2E(ctx context.Context, bin string, part e2e.Part, skip ...string) (err error) {
+func runE2E(ctx context.Context, bin string, run e2e.Options) (err error) {
+	run.Out = os.Stdout
 	o := lab.Options{
-		Root: ".", Bin: bin, Machines: e2e.Machines(part), Subnet: netip.MustParsePrefix(exampleSubnet), Scale: scale,
+		Root: ".", Bin: bin, Machines: e2e.Machines(run.Part), Subnet: netip.MustParsePrefix(exampleSubnet), Scale: scale,
 		SharedAPIServer: true, // The test measures latency and does not depend on individual API servers.
 		Logs:            filepath.Join(".cache", "e2e-logs"), Bare: true, Out: os.Stdout,
 	}
-	if part.UsesVMs() {
+	if run.Part.UsesVMs() {
 		o.Behind = e2e.ClassAPIAddress()
 	}
 	l, err := lab.Start(ctx, o)
@@ -52,5 +55,5 @@ func runE2E(ctx context.Context, bin string, part e2e.Part, skip ...string) (err
 		return err
 	}
 	defer func() { err = errors.Join(err, l.Stop()) }()
-	return e2e.Run(ctx, l, e2e.Options{Part: part, Skip: skip, Out: os.Stdout})
+	return e2e.Run(ctx, l, run)
 }

@@ -49,6 +49,8 @@ func TestE2E(t *testing.T)   { runEach(t, "e2e", "--part", e2eTests) }
 func TestTalos(t *testing.T) { runEach(t, "e2e-talos", "--scenario", e2etalos.Scenarios()) }
 func TestSoak(t *testing.T)  { runLab(t, "soak", "--seed=1", "--minutes=10", "--tries=0") }
 
+func TestTopologySoak(t *testing.T) { runLab(t, "soak", "--topology", "--seed=1", "--minutes=12") }
+
 func TestSelfManaged(t *testing.T) { runLab(t, "demo", "--only="+selfManagedChapter) }
 
 // TestDemo runs the chapters that the kill parts do not cover.

@@ -17,6 +17,7 @@ import (
 	"github.com/alecthomas/kingpin/v2"
 
 	"github.com/maesh/provider-ichor/internal/test/lab"
+	"github.com/maesh/provider-ichor/internal/test/lab/e2e"
 	"github.com/maesh/provider-ichor/internal/test/lab/soak"
 )
 
@@ -41,6 +42,7 @@ func addSoak(app *kingpin.Application, bin string) command {
 	minutes := c.Flag("minutes", "Total duration in minutes.").Default("10").Int()
 	c.Flag("tries", "Maximum number of reruns used to shrink a campaign that violated a rule.").Default("8").IntVar(&o.tries)
 	c.Flag("only", "Number of an event to run. May be repeated. If set, only the first campaign runs. Default: all.").IntsVar(&o.only)
+	topology := c.Flag("topology", "Edit and revert a topology on real Crossplane instead, with one seed for every four minutes.").Bool()
 	subnet := c.Flag("subnet", "Loopback /24 subnet for the machines.").Default(exampleSubnet).String()
 	timeout := func() time.Duration {
 		return time.Duration(*minutes)*time.Minute + time.Duration(o.tries)*campaignLength + defaultTimeout
@@ -52,17 +54,23 @@ func addSoak(app *kingpin.Application, bin string) command {
 		if *minutes < 1 {
 			return fmt.Errorf("--minutes is %d, it must be at least 1", *minutes)
 		}
-		o.length = time.Duration(*minutes) * time.Minute
+		if o.length = time.Duration(*minutes) * time.Minute; o.seed == 0 {
+			o.seed = uint64(rand.Uint32()) + 1 //nolint:gosec // The seed need not be unpredictable.
+		}
+		if *topology {
+			var seeds []uint64
+			for i := range uint64(*minutes+3) / 4 { //nolint:gosec // It is positive.
+				seeds = append(seeds, o.seed+i)
+			}
+			return runE2E(ctx, bin, e2e.Options{Part: e2e.Edits, Seeds: seeds})
+		}
 		return runSoak(ctx, o)
 	}}
 }
 
-// runSoak runs campaigns for the configured duration. The first campaign uses the given or a random seed, and each later campaign uses
+// runSoak runs campaigns for the configured duration. The first campaign uses the given seed, and each later campaign uses
 // the next seed. If a campaign violates a rule, runSoak shrinks it and returns an error.
 func runSoak(ctx context.Context, o soakOptions) error {
-	if o.seed == 0 {
-		o.seed = uint64(rand.Uint32()) + 1 //nolint:gosec // The seed need not be unpredictable.
-	}
 	var all soak.Tally
 	defer func() { fmt.Printf("\nall campaigns:\n%s", all) }()
 	for start := time.Now(); ; o.seed++ {

@@ -40,6 +40,8 @@ const (
 	Domains Part = "domains"
 	// Volumes edits a class under a StatefulSet with local volumes.
 	Volumes Part = "volumes"
+	// Edits reverts and repeats random edits of a topology.
+	Edits Part = "edits"
 	// Upgrade and UpgradeClass upgrade from the previous release during a removal, with listed machines and with VMs.
 	Upgrade      Part = "upgrade"
 	UpgradeClass Part = "upgrade-class"
@@ -47,7 +49,7 @@ const (
 
 // UsesVMs reports whether the machines of a part come from a class.
 func (p Part) UsesVMs() bool {
-	return p == Class || p == Platform || p == Domains || p == Volumes || p == UpgradeClass
+	return p == Class || p == Platform || p == Domains || p == Volumes || p == UpgradeClass || p == Edits
 }
 
 // Machines returns the number of unconfigured machines that a part needs: the examples plus spares, or the largest claim.
@@ -85,6 +87,8 @@ type Options struct {
 	Part Part
 	// Skip names the steps that the Class part omits. See SkippableSteps.
 	Skip []string
+	// Seeds are the campaigns of the Edits part.
+	Seeds []uint64
 	// Out gets what is told.
 	Out io.Writer
 }
@@ -113,6 +117,8 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 	switch o.Part {
 	case Class:
 		err = e.runClass(ctx, o.Skip)
+	case Edits:
+		err = e.runEdits(ctx, o.Seeds)
 	case Volumes:
 		err = e.runVolumes(ctx)
 	case Domains:
