@@ -18,6 +18,7 @@ import (
 	decide "github.com/maesh/provider-ichor/internal/decide/operation"
 	"github.com/maesh/provider-ichor/internal/decide/removal"
 	"github.com/maesh/provider-ichor/internal/decide/volume"
+	"github.com/maesh/provider-ichor/internal/ichorctl/pins"
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/survey"
@@ -41,6 +42,8 @@ type Plan struct {
 	// comes from a TalosMachineClass.
 	VM          string `json:"vm,omitempty"`
 	Replacement string `json:"replacement,omitempty"`
+	// Warnings describe what may keep the action from finishing.
+	Warnings []string `json:"warnings,omitempty"`
 	// Unchecked describes a check that could not be evaluated, and that may therefore still block the action.
 	Unchecked string `json:"unchecked,omitempty"`
 }
@@ -252,6 +255,9 @@ func (c *Call) planRemoval(ctx context.Context, m *v1alpha1.TalosMachine) Plan {
 		VM:          view.VMResource(m),
 		Replacement: describeReplacement(m),
 	}
+	if image := m.Status.AtProvider.Image; image != nil && p.VM == "" && !m.LeftAlone() {
+		p.Warnings = pins.UserDataWarning(image.Platform)
+	}
 	if why := removalBlocker(m); why != "" {
 		is := m.GetCondition(v1alpha1.TypeRemovable)
 		p.Verdict, p.Reason, p.Message = v1alpha1.PlanBlocked, string(is.Reason), strings.TrimPrefix(why, string(is.Reason)+": ")
@@ -297,6 +303,7 @@ func (p *printer) plan(plan Plan) string {
 		p.wrap("  ", strings.Join(plan.Steps, " → "))
 	}
 	p.wrap("", plan.Replacement)
+	p.wrap("", strings.Join(plan.Warnings, " "))
 	p.drainPreview(plan.Drain)
 	p.wrap("", plan.Unchecked)
 	return p.String()

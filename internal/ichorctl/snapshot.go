@@ -73,7 +73,9 @@ func (c *Call) readListing(ctx context.Context, store clusterStore) (snapshotsto
 	if warning := l.Warning(); warning != nil {
 		fmt.Fprintln(c.Err, "warning:", warning)
 	}
-	if len(l.Snapshots) == 0 {
+	if len(l.Snapshots) == 0 && len(l.External) > 0 {
+		err = fmt.Errorf("the store has only files from talosctl. They are used only by name, such as %q", l.External[0])
+	} else if len(l.Snapshots) == 0 {
 		err = cmp.Or(err, errNoSnapshot)
 	}
 	return l, err

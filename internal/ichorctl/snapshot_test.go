@@ -114,6 +114,12 @@ func TestSnapshotGet(t *testing.T) {
 			t.Errorf("%s lacks a snapshot:\n%s", args, out)
 		}
 	}
+	if err := errors.Join(os.MkdirAll("metal/staging", 0o700), os.WriteFile("metal/staging/db.snapshot", nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if out := run(t, kube, "", "snapshot", "list", "staging", "--from=."); !strings.Contains(out, `only by name, such as "db.snapshot"`) {
+		t.Errorf("the list does not name the file from talosctl:\n%s", out)
+	}
 }
 
 // TestExport saves the keys, changes the file as editors and shells do, and reads it back.

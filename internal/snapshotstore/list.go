@@ -33,7 +33,7 @@ func (k *Repository) Get(ctx context.Context, name string) (Snapshot, error) {
 	switch {
 	case errors.Is(err, errInvalidDescription):
 		files = []string{name + encryptedSuffix, name + plainSuffix}
-	case errors.Is(err, fs.ErrNotExist) && (strings.HasSuffix(name, externalSuffix) || strings.HasSuffix(name, externalEncryptedSuffix)):
+	case errors.Is(err, fs.ErrNotExist) && isExternal(name):
 		files = []string{name}
 	}
 	for _, file := range files {
@@ -47,6 +47,10 @@ func (k *Repository) Get(ctx context.Context, name string) (Snapshot, error) {
 		return Snapshot{Name: name, File: file, TakenAt: at, Encrypted: path.Ext(file) == ".age"}, nil
 	}
 	return s, err
+}
+
+func isExternal(name string) bool {
+	return strings.HasSuffix(name, externalSuffix) || strings.HasSuffix(name, externalEncryptedSuffix)
 }
 
 func (k *Repository) readDescription(ctx context.Context, name string) (Snapshot, error) {
@@ -76,6 +80,8 @@ type Listing struct {
 	Snapshots []Snapshot
 	// Invalid names the files that have the suffix of a description and other content.
 	Invalid []string
+	// External names the files from talosctl, which are used only by name.
+	External []string
 }
 
 // Warning describes the invalid files, or is nil.
@@ -107,6 +113,9 @@ func (k *Repository) list(ctx context.Context, prefix string) (Listing, error) {
 	}
 	var l Listing
 	for _, n := range names {
+		if isExternal(n) {
+			l.External = append(l.External, path.Base(n))
+		}
 		name, ok := strings.CutSuffix(path.Base(n), descriptionSuffix)
 		if !ok || name == "" || name[0] == '.' || !strings.HasPrefix(name, prefix) { // macOS adds a hidden file for each file that it copies.
 			continue

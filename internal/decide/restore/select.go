@@ -20,6 +20,8 @@ const (
 	maxRevision = 1 << 62
 	// maxRivals limits the snapshots that a refusal names.
 	maxRivals = 5
+	// maxCompared keeps the selection linear among ambiguous snapshots. Earlier ones remain candidates, so the result stays ambiguous.
+	maxCompared = 100
 )
 
 // FirstRevision returns the revision of a history that a restore starts now. highest is the highest revision in the store.
@@ -60,8 +62,13 @@ func Newest(candidates []Candidate) []Candidate {
 		if latest := c.TakenAt.Add(clockTolerance); c.WrittenAt.After(latest) { // The clock of a control plane was far ahead.
 			c.WrittenAt = latest
 		}
-		if !slices.ContainsFunc(newest, func(earlier Candidate) bool { return isOutdated(c, earlier) }) {
-			newest = append(slices.DeleteFunc(newest, func(earlier Candidate) bool { return supersedes(c, earlier) }), c)
+		skipped := 0
+		if !c.IsServing && !c.StartsHistory {
+			skipped = max(len(newest)-maxCompared, 0)
+		}
+		if rivals := newest[skipped:]; !slices.ContainsFunc(rivals, func(earlier Candidate) bool { return isOutdated(c, earlier) }) {
+			rivals = slices.DeleteFunc(rivals, func(earlier Candidate) bool { return supersedes(c, earlier) })
+			newest = append(newest[:skipped+len(rivals)], c)
 		}
 	}
 	return newest

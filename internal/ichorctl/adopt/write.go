@@ -66,13 +66,14 @@ func (d *Manifests) summary() []string {
 		changed, len(d.Machines)))
 }
 
-// schematicNotices returns one comment for each schematic that the manifests specify by ID, and for each image that they cannot keep.
+// schematicNotices returns one comment for each schematic that the manifests specify by ID, each image that they cannot keep, and each
+// platform with user data.
 func (d *Manifests) schematicNotices() []string {
 	var all []string
 	for _, m := range d.Machines {
 		p := d.Cluster.Spec.ForProvider
 		all = slices.Concat(all, pins.Comment(cmp.Or(m.Spec.ForProvider.Installer, p.Installer), m.observed.Image.Definition),
-			pins.Warning(m.observed.runningImage(), p.Versions.Talos))
+			pins.Warning(m.observed.runningImage(), p.Versions.Talos), pins.UserDataWarning(m.observed.Image.Platform))
 	}
 	slices.Sort(all)
 	return slices.Compact(all)

@@ -87,3 +87,12 @@ func Comment(i *v1alpha1.Installer, definition string) []string {
 	}
 	return []string{"Schematic " + i.Schematic + " " + contents + "."}
 }
+
+// UserDataWarning returns a comment if a platform may supply the configuration again after a reset. It returns nil otherwise.
+func UserDataWarning(platform string) []string {
+	if platform == "" || platform == "metal" {
+		return nil
+	}
+	return []string{"On the platform " + platform + ", Talos may get its configuration as user data. Remove the user data before you remove " +
+		"a machine, or Talos loads it again after the reset."}
+}
