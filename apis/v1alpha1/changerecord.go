@@ -28,8 +28,7 @@ type ChangeRecord struct {
 	// ClusterGeneration and Generation are the generations of the TalosCluster and the TalosMachine that specified the change.
 	ClusterGeneration int64 `json:"clusterGeneration,omitempty"`
 	Generation        int64 `json:"generation,omitempty"`
-	// Revision identifies the fields of the TalosCluster that determine machine configurations. It is empty in records of earlier provider
-	// versions.
+	// Revision is in stored records only, and has no effect.
 	Revision string `json:"revision,omitempty"`
 	// Kubernetes is the version that the configuration was rendered for. A machine can be reverted only from this version.
 	Kubernetes string `json:"kubernetes,omitempty"`

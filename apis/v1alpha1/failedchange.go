@@ -13,9 +13,10 @@ type FailedChange struct {
 	Machine string `json:"machine"`
 	// Change identifies the change, as in ChangeRecord.
 	Change string `json:"change"`
-	// Talos is the version of a Talos upgrade, such as v1.14.1. No machine is upgraded to that version, regardless of its image.
+	// Talos is the version of a Talos upgrade, such as v1.14.1. No machine is upgraded to that version, regardless of its image. If it is
+	// empty, no configuration is changed.
 	Talos string `json:"talos,omitempty"`
-	// Revision is the revision of the TalosCluster, as in ChangeRecord. No configuration is changed while the TalosCluster has it.
+	// Revision is in stored records only, and has no effect.
 	Revision string `json:"revision,omitempty"`
 	// With describes the change for messages.
 	With string `json:"with"`

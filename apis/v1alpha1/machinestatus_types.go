@@ -235,6 +235,9 @@ type MachineConfigObservation struct {
 	// Talos version that the cluster was created with.
 	// +optional
 	Contract string `json:"contract,omitempty"`
+	// Undone is true if the last configuration change was reverted, and the spec no longer has it. That failure then stops no other change.
+	// +optional
+	Undone bool `json:"undone,omitempty"`
 }
 
 // RemovalObservation is the progress of a machine removal or a cluster teardown.

@@ -279,6 +279,9 @@ type EtcdMemberObservation struct {
 	// Learner is true if the member is a non-voting learner.
 	// +optional
 	Learner bool `json:"learner,omitempty"`
+	// UnstartedSince is when the provider first observed a learner that has not started. It is unset for other members.
+	// +optional
+	UnstartedSince *metav1.Time `json:"unstartedSince,omitempty"`
 	// Healthy reports whether the member is healthy: yes, no or unknown.
 	// +kubebuilder:validation:Enum=yes;no;unknown
 	Healthy string `json:"healthy"`

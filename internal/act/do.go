@@ -1,6 +1,7 @@
 package act
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -202,6 +203,7 @@ func (a *Actor) doNodeStep(ctx context.Context, j Job, t Target, d step.Act) err
 	case step.UpdateNode:
 		return a.updateNode(ctx, j.Lock, d, t, k, j.Object)
 	case step.DeleteNode:
+		t.Node = cmp.Or(d.Node, t.Node)
 		return a.deleteNode(ctx, j.Lock, d, t, k)
 	case step.DeleteClaims:
 		return a.deleteClaims(ctx, j.Lock, d, t, k)

@@ -33,11 +33,16 @@ func (a *Actor) requestSnapshot(ctx context.Context, lock Lock, d step.Act, t Ta
 	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
 		return err
 	}
+	return a.AwaitSnapshot(ctx, mg)
+}
+
+// AwaitSnapshot requests a snapshot before a machine is changed, and returns a *SnapshotPendingError. The request changes no machine.
+func (a *Actor) AwaitSnapshot(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	cluster := types.NamespacedName{Namespace: mg.GetNamespace(), Name: mg.ClusterName()}
 	// All callers share one operation for as long as its snapshot counts as current.
 	op := v1alpha1.SnapshotOperation(cluster, a.clock.Now().Truncate(facts.MaxSnapshotAge))
 	if err := a.kube.Create(ctx, op); err != nil && !kerrors.IsAlreadyExists(err) {
-		return fmt.Errorf("cannot request an etcd snapshot before changing %q: %w", t.Name, err)
+		return fmt.Errorf("cannot request an etcd snapshot before changing %q: %w", mg.GetName(), err)
 	}
-	return &SnapshotPendingError{Name: t.Name, Operation: op.GetName()}
+	return &SnapshotPendingError{Name: mg.GetName(), Operation: op.GetName()}
 }

@@ -66,7 +66,7 @@ type Exemption int
 const (
 	// NotExempt marks a disruption that waits until the count is odd.
 	NotExempt Exemption = iota
-	// EndsTransition marks the removal of a control plane, which makes the count odd.
+	// EndsTransition marks the removal of a control plane, which makes the count odd, and work that this removal may be waiting for.
 	EndsTransition
 	// Restore marks the rejoin of a lost member. While that member is dead, the guards refuse every other fix.
 	Restore

@@ -19,19 +19,15 @@ func UnrecordedFailure(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (*v1a
 	if err != nil {
 		return nil, err
 	}
-	isReverted := HasUnretriedFailure(m)
-	if !r.Phase().IsSent() && !isReverted {
+	if !r.Phase().IsSent() && (!HasUnretriedFailure(m) || m.Status.AtProvider.Config.Undone) {
 		return nil, nil
 	}
 	recorded, err := c.FailedChange()
 	if err != nil || (recorded != nil && !r.At.After(recorded.At.Time)) {
 		return nil, err
 	}
-	if isReverted && m.Status.AtProvider.Config.State == v1alpha1.ConfigInSync {
-		r.Revision = "" // The spec no longer has the change, so later changes are not stopped.
-	}
 	return &v1alpha1.FailedChange{
-		Machine: m.GetName(), Change: r.Change, Talos: r.TalosVersion(), Revision: r.Revision, With: r.With(), At: r.At,
+		Machine: m.GetName(), Change: r.Change, Talos: r.TalosVersion(), With: r.With(), At: r.At,
 		Retry: c.GetAnnotations()[v1alpha1.AnnotationRetry],
 	}, nil
 }
@@ -43,9 +39,7 @@ func (o *objects) readFailedChanges() error {
 	}
 	add := func(f *v1alpha1.FailedChange, err error) error {
 		if f != nil && !v1alpha1.IsRetried(o.cluster.GetAnnotations(), f.Retry) {
-			o.failed = append(o.failed, facts.FailedChange{
-				Machine: f.Machine, Change: f.Change, Description: f.With, Origin: facts.Origin{Talos: f.Talos, Revision: f.Revision},
-			})
+			o.failed = append(o.failed, facts.FailedChange{Machine: f.Machine, Change: f.Change, Description: f.With, Talos: f.Talos})
 		}
 		return err
 	}

@@ -53,7 +53,7 @@ func (r nodeReader) nodeOf(m *facts.Machine, object *v1alpha1.TalosMachine) fact
 		return facts.Unknown[facts.Node](r.why)
 	}
 	uuid := uuidOf(m, object)
-	switch found := r.candidates(m, uuid, object); {
+	switch found, former := r.withoutFormer(r.candidates(m, uuid, object), m, own); {
 	case len(found) > 1:
 		for _, n := range found {
 			m.LeftoverNodes = append(m.LeftoverNodes, n.GetName())
@@ -68,7 +68,7 @@ func (r nodeReader) nodeOf(m *facts.Machine, object *v1alpha1.TalosMachine) fact
 	case len(found) == 1:
 		m.Nodename = found[0].GetName()
 		node := r.nodeFacts(found[0], object)
-		if !hasUniqueUUID(found[0], uuid, object) {
+		if node.Former = former; !hasUniqueUUID(found[0], uuid, object) {
 			node.MachineID = found[0].Status.NodeInfo.MachineID
 		}
 		return facts.Of(node)
@@ -80,6 +80,22 @@ func (r nodeReader) nodeOf(m *facts.Machine, object *v1alpha1.TalosMachine) fact
 		return facts.Unknown[facts.Node](fmt.Sprintf("Node %s has the name of this machine but the UUID of another machine", own))
 	}
 	return r.missingNode(m, object)
+}
+
+// withoutFormer separates the Node that a machine had before its hostname changed. The provider has drained that Node, or the kubelet has
+// used it in the current boot. Any other Node with the UUID may belong to a clone.
+func (r nodeReader) withoutFormer(found []*corev1.Node, m *facts.Machine, name string) (_ []*corev1.Node, former string) {
+	current := slices.IndexFunc(found, func(n *corev1.Node) bool { return n.GetName() == name })
+	if len(found) != 2 || current < 0 {
+		return found, ""
+	}
+	live, _ := m.Live.Get()
+	other := found[1-current]
+	boot := other.Status.NodeInfo.BootID
+	if r.signs(m.ID, other.GetAnnotations()[v1alpha1.AnnotationCordonedBy]) || (boot != "" && facts.Is(live.BootID, boot)) {
+		return found[current : current+1], other.GetName()
+	}
+	return found, ""
 }
 
 // reportedNodename returns the Node name that a machine reports. It ignores a different machine that has taken the address.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -13,13 +14,13 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/identity"
 	"github.com/maesh/provider-ichor/internal/identify"
-	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
@@ -198,7 +199,8 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 		f.FailedChanges = o.failed
 		f.ID = meta.GetExternalName(o.cluster)
 		f.Checkpoint, f.AcceptedCheckpoint = checkpointOf(o.cluster)
-		f.Generation, f.Revision = o.cluster.GetGeneration(), spec.Revision(o.cluster)
+		f.Generation = o.cluster.GetGeneration()
+		f.UnstartedLearner, f.UnstartedSince = unstartedLearner(o.cluster)
 		f.DesiredCount = facts.Of(o.cluster.Spec.ForProvider.ControlPlane.Count)
 		f.Teardown, f.SelfManaged = o.cluster.TearingDown(), o.cluster.Status.AtProvider.SelfManaged
 		f.Bootstrapped = strings.ToLower(o.cluster.GetAnnotations()[v1alpha1.AnnotationBootstrapped])
@@ -218,6 +220,15 @@ func lastRestore(c *v1alpha1.TalosCluster) (at time.Time, lost []facts.MemberID,
 		lost = append(lost, facts.MemberID(id))
 	}
 	return r.At.Time, lost, r.WipeOnReturn
+}
+
+func unstartedLearner(c *v1alpha1.TalosCluster) (facts.MemberID, time.Time) {
+	for _, m := range c.Status.AtProvider.Etcd.Members {
+		if id, err := strconv.ParseUint(m.ID, 16, 64); err == nil && m.UnstartedSince != nil {
+			return facts.MemberID(id), m.UnstartedSince.Time
+		}
+	}
+	return 0, time.Time{}
 }
 
 // markChecksUnknown records why the rollout checks cannot be evaluated, if the cluster has any.
@@ -291,6 +302,9 @@ func factsOf(m *v1alpha1.TalosMachine) (facts.Machine, error) {
 		},
 	}
 	SetSpecFacts(&f, m)
+	if r := m.Status.AtProvider.Removal; r != nil {
+		f.AwaitsAPIServer = f.Deleting && r.Step == reasons.WaitingForAPIServer
+	}
 	// After a rollback, the previous version is the newer one. Ignore it, or repeating the operation would upgrade the machine.
 	if at := m.Status.AtProvider; compat.Newer(at.TalosVersion, at.EarlierTalosVersion) {
 		f.Previous.Talos, f.Previous.Etcd = at.EarlierTalosVersion, compat.Etcd(at.EarlierTalosVersion)

@@ -20,9 +20,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
-// revision is the revision of the test cluster. It must not change between releases, because records of failed changes store it.
-const revision = "68275f72fbe5f975"
-
 func inCluster(name string) func(*v1alpha1.TalosMachine) {
 	return func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.ClusterRef.Name = name }
 }
@@ -95,7 +92,6 @@ func TestFactsOfObjects(t *testing.T) {
 	const why = "the machine was not queried"
 	want := facts.Cluster{
 		Name:          "home",
-		Revision:      revision,
 		Source:        facts.Objects,
 		TakenAt:       start,
 		DesiredCount:  facts.Of(3),

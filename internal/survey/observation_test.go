@@ -125,7 +125,7 @@ func TestObserveErrors(t *testing.T) {
 			talos.ClockSkew,
 		},
 		"Nameless": {
-			"It is blank and does not tell which machine it is.",
+			"A machine in maintenance mode does not report its identity.",
 			&fakeAccess{
 				blank: map[string]*fakeMachine{
 					"addr-cp-1": {State: kit.State{Status: inStage("maintenance")}, fail: map[string]error{"System": failed(talos.Timeout)}},

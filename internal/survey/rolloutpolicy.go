@@ -3,6 +3,7 @@ package survey
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
@@ -77,9 +78,9 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 		Pending: slices.Contains([]v1alpha1.ConfigState{
 			v1alpha1.ConfigDrifted, v1alpha1.ConfigTrying, v1alpha1.ConfigReverted, v1alpha1.ConfigStaged, v1alpha1.ConfigNeedsReboot,
 		}, is.State),
-		Rejected: is.Rejected, UnmetCheck: is.UnmetCheck, Stopped: is.Stopped,
+		Rejected: is.Rejected, UnmetCheck: is.UnmetCheck, Stopped: is.Stopped, Warnings: warnedRules(m),
 		LastKeyFailed: m.KeyRecord().Failed && m.Status.AtProvider.Stage != v1alpha1.StageMaintenance,
-		Unknown:       is.State == v1alpha1.ConfigUnknown,
+		Unknown:       is.State == v1alpha1.ConfigUnknown && !is.Undone,
 		Reverted:      is.State == v1alpha1.ConfigReverted,
 		Upgraded:      record.Talos != "",
 		Frozen:        restrictions.Paused || restrictions.NoUpdate,
@@ -103,7 +104,17 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 		f.Unverified = record.Phase().IsRunning()
 	}
 	if f.Unverified || f.Reverted || f.Failed != "" {
-		f.Description, f.Origin = record.With(), facts.Origin{Talos: record.TalosVersion(), Revision: record.Revision}
+		f.Description, f.Talos = record.With(), record.TalosVersion()
 	}
 	return f, nil
+}
+
+// warnedRules returns the names of the validation rules in the warnings of a machine.
+func warnedRules(m *v1alpha1.TalosMachine) facts.Names {
+	var rules []string
+	for _, warning := range m.Status.AtProvider.Warnings {
+		rule, _, _ := strings.Cut(warning, ":")
+		rules = append(rules, rule)
+	}
+	return facts.NamesOf(rules...)
 }

@@ -73,8 +73,7 @@ func TestReachableCluster(t *testing.T) {
 		{ID: 3, Name: "cp-3", PeerHosts: []string{"addr-cp-3"}},
 	})
 	want := facts.Cluster{
-		Revision: revision,
-		Name:     "home", Source: facts.Survey, TakenAt: start, DesiredCount: facts.Of(3), Rollout: facts.RolloutPolicy{MaxConcurrent: 1},
+		Name: "home", Source: facts.Survey, TakenAt: start, DesiredCount: facts.Of(3), Rollout: facts.RolloutPolicy{MaxConcurrent: 1},
 		Etcd: facts.Etcd{Alarms: facts.Of([]facts.Alarm{{Member: 1, Name: "CORRUPT"}, {Member: 2, Name: "NOSPACE"}})},
 	}
 	for i, name := range []string{"cp-1", "cp-2", "cp-3"} {

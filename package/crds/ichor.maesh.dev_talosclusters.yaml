@@ -954,6 +954,12 @@ spec:
                                 StorageVersion is the oldest etcd version that can read the member's database, such as 3.6.0. It determines whether Talos can be
                                 rolled back. It is unset if the member does not report it.
                               type: string
+                            unstartedSince:
+                              description: UnstartedSince is when the provider first
+                                observed a learner that has not started. It is unset
+                                for other members.
+                              format: date-time
+                              type: string
                           required:
                           - healthy
                           - id

@@ -926,6 +926,11 @@ spec:
                         description: Took is how long that change or upgrade took,
                           measured from when the machine acquired the cluster lock.
                         type: string
+                      undone:
+                        description: Undone is true if the last configuration change
+                          was reverted, and the spec no longer has it. That failure
+                          then stops no other change.
+                        type: boolean
                       unmetCheck:
                         description: UnmetCheck describes the rollout check or preflight
                           check that the change waits for.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -58,6 +59,7 @@ func healthOf(f facts.Cluster) etcdHealth {
 		h.members = append(h.members, v1alpha1.EtcdMemberObservation{
 			ID: memberHex(m.ID), Machine: m.Machine, Learner: m.Learner, Healthy: formatHealth(m.Healthy), Alarms: m.Alarms,
 			DatabaseMiB: databaseMiB(f, m.ID), StorageVersion: viewOf(f, m.ID).Storage,
+			UnstartedSince: unstartedSince(f, m),
 		})
 	}
 	count := fmt.Sprintf("%d of %d voters are healthy", h.healthy, h.voters)
@@ -77,6 +79,17 @@ func healthOf(f facts.Cluster) etcdHealth {
 		h.reason, h.message = reasons.EtcdAllHealthy, joinDetails(count, nil)
 	}
 	return h
+}
+
+// unstartedSince returns when a learner that has not started was first observed, or nil for other members.
+func unstartedSince(f facts.Cluster, m etcd.Condition) *metav1.Time {
+	switch {
+	case !m.Unstarted:
+		return nil
+	case m.ID == f.UnstartedLearner:
+		return new(metav1.NewTime(f.UnstartedSince))
+	}
+	return new(metav1.NewTime(f.TakenAt).Rfc3339Copy())
 }
 
 // isOnlyJoining reports whether a normal install explains every problem of a degraded etcd cluster.
@@ -170,8 +183,7 @@ func etcdProblems(f facts.Cluster, h etcd.Health) []string {
 }
 
 // describeUnstartedLearner describes a learner that was added but has not started. Every control plane is in this state for a few seconds
-// while it joins. Talos before 1.14 does not resume an abandoned learner, and etcd allows only one learner at a time. Removing a learner
-// that is still starting breaks its machine, so the decision is left to the user.
+// while it joins. bootstrap.NextRepair removes an abandoned one only if it can observe the machine.
 func describeUnstartedLearner(f facts.Cluster, m etcd.Condition) string {
 	by, address := "", "<a control plane that runs etcd>"
 	if m.AddedFor != "" {

@@ -20,7 +20,9 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/controller/idle"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
+	"github.com/maesh/provider-ichor/internal/decide/bootstrap"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/restore"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/disruption"
@@ -169,7 +171,11 @@ func (e *external) nextTask(
 	if credentials != nil {
 		return credentials, nil
 	}
-	for _, t := range []task{e.firstManifestsTask(c, f), e.labelTask(), e.lostMachineTask(f)} {
+	tasks := []task{e.firstManifestsTask(c, f), e.labelTask(), e.repairTask(f, restore.NextLost, "wipe of old etcd data", "WipedOldData")}
+	if lock == nil || lock.Expired { // A restore supervises its own joins.
+		tasks = append(tasks, e.repairTask(f, bootstrap.NextRepair, "etcd join", "RepairedJoin"))
+	}
+	for _, t := range tasks {
 		if t != nil {
 			return t, nil
 		}

@@ -32,7 +32,8 @@ func (e *external) setDriftStatus(mg *v1alpha1.TalosMachine) {
 		c.Contract = contract
 	}
 	if diff, known := e.observed.drift.Diff.Get(); known {
-		c.Diff = diff
+		last := e.observed.drift.Config.Last
+		c.Diff, c.Undone = diff, diff == "" && last.Phase == phase.Reverted && last.Talos == ""
 	}
 	if warnings, known := e.observed.drift.Warnings.Get(); known {
 		mg.Status.AtProvider.Warnings = warnings
@@ -175,7 +176,7 @@ func (v configWorkflow) reportStep(o step.Outcome) {
 	case step.Confirm:
 		reason, done = reasons.Verifying, eventConfigChanged
 		v.recordDuration()
-	case step.Try, step.Revert, step.Discard, step.UpdateNode:
+	case step.Try, step.Revert, step.Discard, step.UpdateNode, step.DeleteNode:
 		reason, done = reasons.Verifying, eventConfigChanged
 	case step.RecordFailure:
 		reason, done = v.revertReason(), eventConfigReverted

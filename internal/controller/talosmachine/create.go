@@ -20,6 +20,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rejoin"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/survey/drift"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -60,7 +61,7 @@ func (e *external) install(ctx context.Context, mg *v1alpha1.TalosMachine) error
 			return refusal
 		}
 	}
-	in, err := e.firstConfig(ctx, mg)
+	in, err := e.firstConfig(ctx, mg, f)
 	if markError(mg, err); err != nil {
 		return err
 	}
@@ -78,8 +79,8 @@ func (e *external) install(ctx context.Context, mg *v1alpha1.TalosMachine) error
 	return nil
 }
 
-// firstConfig renders the first configuration, after the checks for sending it have passed.
-func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine) (act.Install, error) {
+// firstConfig renders the first configuration, after the checks for sending it have passed. surveyed holds the state of etcd.
+func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine, surveyed facts.Cluster) (act.Install, error) {
 	if e.clients == nil || e.observed.Live.Mode != facts.Maintenance {
 		return act.Install{}, errors.New("cannot confirm that the machine is in maintenance mode")
 	}
@@ -101,7 +102,23 @@ func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine) (
 	if errors.As(err, new(drift.RefusedError)) {
 		err = &conditionError{error: err, config: reasons.ConfigRejected}
 	}
-	return act.Install{UUID: cmp.Or(mg.PinnedUUID(), strings.ToLower(e.observed.Live.UUID)), Config: config}, err
+	if err != nil {
+		return act.Install{}, err
+	}
+	if mg.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
+		err = e.checkEtcdUpgrade(ctx, mg, surveyed, subject.NewMember(config))
+	}
+	return act.Install{UUID: cmp.Or(mg.PinnedUUID(), strings.ToLower(e.observed.Live.UUID)), Config: config.Bytes}, err
+}
+
+func (e *external) checkEtcdUpgrade(ctx context.Context, mg *v1alpha1.TalosMachine, f facts.Cluster, m upgrade.NewMember) error {
+	switch needsSnapshot, err := m.Check(f); {
+	case err != nil:
+		return &conditionError{error: err, config: reasons.ConfigRejected}
+	case needsSnapshot && e.clients.KeepsSnapshots():
+		return &conditionError{error: e.actor.AwaitSnapshot(ctx, mg), config: reasons.WaitingForSnapshot}
+	}
+	return nil
 }
 
 // checkMayConfigure repeats the checks for a first configuration with uncached reads.

@@ -284,7 +284,7 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 	}
 	config := o.drift.Config
 	o.cordoned = mg.Status.AtProvider.Cordoned
-	o.unfinished = (o.cordoned && !o.operated) || node.Outdated || o.locked || config.Last.Phase.IsOpen()
+	o.unfinished = (o.cordoned && !o.operated) || node.Outdated || node.Former != "" || o.locked || config.Last.Phase.IsOpen()
 	if config.ID() != "" { // The limit depends on all other machines.
 		all, err := e.cache.Cluster(ctx, clusterOf(mg), e.idleMaxAge)
 		if err != nil {

@@ -11,7 +11,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
-	"github.com/maesh/provider-ichor/internal/spec"
 )
 
 const purposeConfig = "new configuration"
@@ -30,7 +29,7 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 		Record: v1alpha1.ChangeRecord{
 			Change: c.ID(), Retry: mg.GetAnnotations()[v1alpha1.AnnotationRetry], Kubernetes: e.observed.drift.Kubernetes,
 			ClusterGeneration: e.cluster.GetGeneration(), Generation: mg.GetGeneration(), Deferred: e.observed.drift.Deferred,
-			Revision: spec.Revision(e.cluster), Repeated: c.IsRepetition(),
+			Repeated: c.IsRepetition(),
 		},
 	}
 	if c.Last.Phase.IsOpen() {
@@ -68,10 +67,13 @@ type configWorkflow struct {
 
 var _ disruption.Rollout = configWorkflow{}
 
-// Exempt lets a change continue once it has started.
+// Exempt lets a change continue once it has started, and lets it start if the removal of a control plane may be waiting for it.
 func (v configWorkflow) Exempt(bool) disruption.Exemption {
-	if v.observed.locked {
+	switch m, _ := v.observed.facts.Machine(idOf(v.mg)); {
+	case v.observed.locked:
 		return disruption.Underway
+	case v.observed.facts.IsAwaited(m):
+		return disruption.EndsTransition
 	}
 	return disruption.NotExempt
 }

@@ -167,6 +167,6 @@ func (v rejoinWorkflow) Prepare(ctx context.Context, d step.Act, in *act.Inputs)
 	if refusal := v.checkOverwrite(ctx, v.mg, f); refusal != nil { // Observe may have expected another step.
 		return refusal
 	}
-	in.Install, err = v.firstConfig(ctx, v.mg)
+	in.Install, err = v.firstConfig(ctx, v.mg, f)
 	return err
 }

@@ -31,15 +31,17 @@ type removalWorkflow struct {
 	mg *v1alpha1.TalosMachine
 }
 
-// Exempt exempts a teardown, an irreversible removal, and a removal that can make the control plane count odd again.
+// Exempt exempts a teardown, an irreversible removal, and a removal that can make the control plane count odd again. The drain of that
+// control plane may be waiting for a pod on a dead worker.
 func (v removalWorkflow) Exempt(irreversible bool) disruption.Exemption {
 	record, err := v.mg.RemovalRecord()
-	switch {
+	switch at := v.mg.Status.AtProvider; {
 	case v.isTearingDown(v.mg):
 		return disruption.Teardown
 	case irreversible, err == nil && record != nil && (record.Reset || record.KeptOut):
 		return disruption.Underway
-	case v.cluster != nil && v.mg.IsApprovedControlPlane(v.cluster.GetName()):
+	case v.cluster != nil && v.mg.IsApprovedControlPlane(v.cluster.GetName()),
+		at.Stage == v1alpha1.StageUnknown && at.NodeNotReadySince != nil:
 		return disruption.EndsTransition
 	}
 	return disruption.NotExempt

@@ -14,7 +14,13 @@ import (
 // TestScenarios asks whether etcd may be begun. Run it with -rewrite to write down what is decided now, and commit that only
 // if you understand what changed and want it.
 func TestScenarios(t *testing.T) {
-	fixture.Stories(t, func(t *testing.T, _ *datadriven.TestData, f facts.Cluster, _ facts.MachineID) string {
+	fixture.Stories(t, func(t *testing.T, d *datadriven.TestData, f facts.Cluster, _ facts.MachineID) string {
+		if d.Cmd == "repair" {
+			if a, ok := NextRepair(f).(step.Act); ok {
+				return fmt.Sprintf("%s on %s\n  %s\n", a.Step, a.Machine, a.Message)
+			}
+			return "no repair\n"
+		}
 		decision := Next(f)
 		act, ok := decision.(step.Act)
 		if !ok {

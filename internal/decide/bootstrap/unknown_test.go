@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"testing"
 
+	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
@@ -13,6 +14,12 @@ func TestUnknown(t *testing.T) {
 	fixture.UnknownProperty[struct{}]{
 		Decisions: map[string]func(input) fixture.Result{
 			"Next": func(in input) fixture.Result { return fixture.Decided(Next(in.Cluster)) },
+			"NextRepair": func(in input) fixture.Result {
+				if a, isDue := NextRepair(in.Cluster).(step.Act); isDue {
+					return fixture.Decided(a)
+				}
+				return fixture.Decided(step.Wait{}) // No repair is due, which reports no success.
+			},
 		},
 		Exceptions: unknownExceptions,
 	}.Check(t)

@@ -22,7 +22,7 @@ import (
 //	without a reboot    rollout order, guard, try, health check, confirm
 //	API server upgrade  rollout order, guard, snapshot, try, health check, confirm
 //	kubelet upgrade     rollout order, guard, drain, try, health check, confirm
-//	new hostname        as a kubelet upgrade
+//	new hostname        as a kubelet upgrade, and then the deletion of the old Node
 //	with a reboot       rollout order, guard, snapshot, stage, the steps of package reboot, health check, confirm
 //	key change          as with a reboot, with further reboots in which Talos enrolls or tests the keys
 //	Talos upgrade       rollout order, guard, snapshot, install, the steps of package reboot, health check, confirm
@@ -150,11 +150,11 @@ func (h change) next() step.Decision {
 			h.try,
 		)
 	case Reverted:
-		return h.refuseFailedChange()
+		return step.First(h.deleteFormerNode, h.refuseFailedChange)
 	case Unsaved:
 		return step.First(h.checkBootable, h.awaitRevert, h.Finish, h.confirm)
 	case InSync:
-		return step.First(h.checkNextBoot, h.verifyChangedKeys, h.Finish, h.confirm, h.updateNode)
+		return step.First(h.checkNextBoot, h.verifyChangedKeys, h.Finish, h.confirm, h.deleteFormerNode, h.updateNode)
 	case Unknown:
 	}
 	return h.waitForVerdict()
@@ -344,6 +344,17 @@ func (h change) confirm() step.Decision {
 		return h.Act(step.Confirm, "%s is healthy with Talos %s", h.Machine.Name, h.c.Last.Talos)
 	}
 	return h.Act(step.Confirm, "%s is healthy with the desired configuration. Making the configuration permanent", h.Machine.Name)
+}
+
+// deleteFormerNode deletes the Node of another hostname, after the change or its revert is final.
+func (h change) deleteFormerNode() step.Decision {
+	node, _ := h.Machine.Node.Get()
+	if node.Former == "" {
+		return nil
+	}
+	a := h.Act(step.DeleteNode, "Deleting Node %s, because the machine now has the Node %s", node.Former, node.Name)
+	a.Node = node.Former
+	return a
 }
 
 // updateNode sets the Node's labels and taints. A taint may evict pods, so this step runs last, on one healthy machine at a time.

@@ -3,6 +3,7 @@
 package facts
 
 import (
+	"slices"
 	"time"
 )
 
@@ -65,14 +66,15 @@ type Cluster struct {
 	// recorded.
 	BootstrapBoot string
 
+	// UnstartedSince is when the etcd learner UnstartedLearner was first observed. Both are zero unless a learner has not started.
+	UnstartedLearner MemberID
+	UnstartedSince   time.Time
+
 	// LastSnapshot is when the latest stored etcd snapshot was taken, or zero if there is none.
 	LastSnapshot time.Time
 
 	// Generation is the generation of the TalosCluster, which changes with its spec.
 	Generation int64
-
-	// Revision identifies the fields of the TalosCluster that determine the configuration of its machines.
-	Revision string
 
 	// ID is the Talos cluster ID, or empty if it is not recorded yet.
 	ID string
@@ -107,15 +109,8 @@ type Checkpoint struct {
 type FailedChange struct {
 	// Machine is the name of the machine. Change identifies the change, and Description describes it in messages.
 	Machine, Change, Description string
-	Origin                       Origin
-}
-
-// An Origin is the part of the spec that has caused a change. Unlike the ID of the change, it is the same for all machines.
-type Origin struct {
 	// Talos is the version of a Talos upgrade, and is empty for a configuration change.
 	Talos string
-	// Revision is Cluster.Revision at the time of the change, or empty if it was not recorded.
-	Revision string
 }
 
 // A RolloutPolicy specifies when the machines of a cluster may be disrupted, and how many at a time. Package gate evaluates its strings.
@@ -167,7 +162,8 @@ type Config struct {
 	LastKeyFailed bool
 	// Pending is true if the machine does not run the desired configuration, or has not yet passed its health checks with it.
 	Pending bool
-	// Unknown is true if the status holds no result of a comparison, as for a machine that is unreachable.
+	// Unknown is true if the status holds no result of a comparison, as for a machine that is unreachable. It is false if the last
+	// result has shown that the spec no longer has a failed change.
 	Unknown bool
 	// Reverted is true if the machine failed its health checks and runs its previous configuration again.
 	Reverted bool
@@ -182,10 +178,10 @@ type Config struct {
 	// Failed identifies the last applied change, if the machine failed its health checks after it. It is recorded before Reverted becomes
 	// true.
 	Failed string
-	// Origin is the origin of the last applied change.
-	Origin Origin
-	// Description describes the last applied change and its revision for use in messages.
-	Description string
+	// Description describes the last applied change in messages. Talos is its version if it is a Talos upgrade.
+	Description, Talos string
+	// Warnings names the validation rules that the desired or the running configuration breaks.
+	Warnings Names
 	// UnmetCheck describes the rollout check that prevents the change from starting, or is empty.
 	UnmetCheck string
 	// Stopped explains that the pending change has failed on a machine that was since removed, or is empty.
@@ -347,6 +343,12 @@ func (c Cluster) APIServers() []Machine {
 		}
 	}
 	return all
+}
+
+// IsAwaited reports whether m is a remaining control plane while the removal of another one waits for an API server. A change of m may be
+// the only way to end that wait, and thereby the even control plane count.
+func (c Cluster) IsAwaited(m Machine) bool {
+	return m.IsApprovedControlPlane() && !m.Deleting && slices.ContainsFunc(c.APIServers(), func(o Machine) bool { return o.AwaitsAPIServer })
 }
 
 // ApprovedControlPlanes returns the number of approved control planes. It excludes machines that are kept out of etcd, which would

@@ -100,6 +100,8 @@ type Recorded struct {
 	HasTalos bool
 	// Record is the recorded state of a removal, or nil.
 	Record *Record
+	// AwaitsAPIServer is true if the removal waits until another control plane can take over the Kubernetes API.
+	AwaitsAPIServer bool
 	// LastMember is the last observed etcd member ID of the machine, or zero.
 	LastMember MemberID
 	// NonVoting is true if the TalosMachine records that the machine was not an etcd voter when it was last observed. It is only a hint for

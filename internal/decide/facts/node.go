@@ -8,6 +8,8 @@ type Node struct {
 	Exists bool
 	Name   string
 	Ready  bool
+	// Former names the Node that the machine had under another hostname, or is empty.
+	Former string
 	// MachineID identifies the Node if its system UUID does not, and is empty otherwise.
 	MachineID string
 	// ReportsNotReady is true if the kubelet itself set the Ready condition to False, for example because no CNI is installed.

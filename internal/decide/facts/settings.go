@@ -46,3 +46,6 @@ type Reference struct {
 	// Patch is the field of the patch. Text is the reference, such as ${link}, and Name is the variable in it.
 	Patch, Text, Name string
 }
+
+// RuleUnusableSetting is the name of the rule for a setting that fails only at the next boot.
+const RuleUnusableSetting = "UnusableSetting"

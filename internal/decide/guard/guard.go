@@ -48,9 +48,9 @@ func Defragment(f facts.Cluster, t facts.MachineID) *Refusal {
 
 // Change runs all checks that precede a configuration change on a running machine. They are the etcd checks of a reboot, because a change
 // can restart or break services. For the only control plane, it checks just the identity: there is no redundancy to protect, and a user
-// must be able to fix a broken configuration.
+// must be able to fix a broken configuration. The same applies to its replacement, while the removal waits for that machine.
 func Change(f facts.Cluster, t facts.MachineID) *Refusal {
-	if isOnlyControlPlane(f, t) {
+	if m, _ := f.Machine(t); isOnlyControlPlane(f, t) || (f.ApprovedControlPlanes() == 2 && f.IsAwaited(m)) {
 		return Identity(f, t)
 	}
 	r := outage(f, t)

@@ -171,3 +171,11 @@ func TestKernelArgsNotice(t *testing.T) {
 		}
 	}
 }
+
+func TestTag(t *testing.T) {
+	for image, want := range map[string]string{"example.org:5000/installer": "", "example.org/installer:v1.14.1@sha256:ab": "v1.14.1"} {
+		if got := Tag(image); got != want {
+			t.Errorf("%s: got %q, want %q", image, got, want)
+		}
+	}
+}

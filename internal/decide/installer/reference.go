@@ -58,6 +58,9 @@ func parse(image string) reference {
 	return r
 }
 
+// Tag returns the tag of an image, or an empty string.
+func Tag(image string) string { return parse(image).tag }
+
 // cutLast splits a repository before its last element.
 func cutLast(repository string) (parent, last string) {
 	i := strings.LastIndexByte(repository, '/')

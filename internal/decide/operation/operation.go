@@ -196,9 +196,13 @@ func (o Operation) runGuards(f facts.Cluster, t facts.MachineID) *guard.Refusal 
 
 // checkNextBoot refuses to stop a machine that may not boot again.
 func checkNextBoot(f facts.Cluster, t facts.MachineID) *guard.Refusal {
-	if m, _ := f.Machine(t); m.Config.LastKeyFailed {
+	switch m, _ := f.Machine(t); {
+	case m.Config.LastKeyFailed:
 		return guard.Refuse(reasons.LastKeyFailed, "Correct the cause that the ConfigApplied condition of its TalosMachine names",
 			"%s may not boot again, because an encryption key of its volume STATE has failed", m.Name)
+	case m.Config.Warnings.Has(facts.RuleUnusableSetting):
+		return guard.Refuse(reasons.ConfigRejected, "Correct or remove that setting in configPatches",
+			"%s would not start all Kubernetes components after a boot, because of a setting in its status.atProvider.warnings", m.Name)
 	}
 	return nil
 }

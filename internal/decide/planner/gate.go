@@ -171,11 +171,17 @@ func (p *planning) awaitSettledCluster(m *Machine) *wait {
 		return waitFor(ReasonAwaitingCluster, "the TalosCluster is not known to be ready%s", c.Ready.Suffix())
 	case c.Disruption != "" && (!m.Ready.False() || !slices.Contains(p.Removals, m.Name)):
 		return waitFor(ReasonAwaitingCluster, "another disruption is in progress: %s", c.Disruption)
-	case m.Role == Worker && (!c.Transitioning.False() || p.out.ControlPlanes%2 == 0):
+	case p.awaitsOddCount(m):
 		return waitFor(ReasonAwaitingCluster, "the number of control planes is even. Finish the control plane change first%s",
 			c.Transitioning.Suffix())
 	}
 	return nil
+}
+
+// awaitsOddCount reports whether the removal of a worker waits for a change of the control plane count. An unreachable worker is not
+// drained, so it cannot delay that change.
+func (p *planning) awaitsOddCount(m *Machine) bool {
+	return m.Role == Worker && (!p.Cluster.Transitioning.False() || p.out.ControlPlanes%2 == 0) && (!m.isDeadWorker() || m.Reachable.True())
 }
 
 // checkRemovable checks the result of the provider's guards in the machine's Removable condition. A missing allow-delete annotation does

@@ -35,13 +35,14 @@ func (p *planning) isPreparing(m *Machine) bool {
 	return m.Preparing && p.isRequested[m.Name] && p.out.SpecErr == nil && !p.isDropped(m) && !p.yields(m)
 }
 
-// yields reports whether the blocked drain of a worker is undone, so that a dead worker is removed first. The drain may be waiting for a
-// pod on that worker.
+// yields reports whether a blocked drain is undone, so that a dead worker is removed first. The drain may be waiting for a pod on that
+// worker.
 func (p *planning) yields(m *Machine) bool {
-	return m.Role == Worker && !m.isDeadWorker() && m.Removal.Reason == reasons.DrainBlocked &&
+	return !m.isDeadWorker() && m.Removal.Reason == reasons.DrainBlocked &&
 		slices.ContainsFunc(p.out.Requested, func(name string) bool {
 			other := p.machines[name]
-			return other != nil && other.isDeadWorker() && !other.Deleting && !other.Orphaned && checkRemovable(other) == nil
+			return other != nil && other.isDeadWorker() && !other.Deleting && !other.Orphaned && checkRemovable(other) == nil &&
+				!p.awaitsOddCount(other)
 		})
 }
 

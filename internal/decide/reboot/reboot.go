@@ -86,7 +86,7 @@ func (r Reboot) WaitUntilStable() step.Decision {
 		return r.Wait(WaitingForReboot, "%s is in stage %q. Waiting until that stage ends. If the machine hangs, check its console",
 			r.Machine.Name, r.Live.Stage)
 	}
-	if n := r.Cluster.ApprovedControlPlanes(); n > 0 && n%2 == 0 {
+	if n := r.Cluster.ApprovedControlPlanes(); n > 0 && n%2 == 0 && !r.Cluster.IsAwaited(r.Machine) {
 		return r.Wait(reasons.ClusterTransitioning, "Cluster %s", etcd.EvenCountMessage(r.Cluster.Name, n))
 	}
 	return nil

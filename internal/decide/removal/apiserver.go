@@ -33,8 +33,8 @@ func (r removal) waitForSecondServer() step.Decision {
 		return nil
 	}
 	return r.Wait(reasons.WaitingForAPIServer, "%s stays until another control plane serves the Kubernetes API. %s does not: %s. "+
-		"Resumes automatically when it does. If it stays unavailable, check the logs of its static pods. An even number of control planes "+
-		"blocks rollouts, so repair it with talosctl, or approve another control plane",
+		"Resumes automatically when it does. If it stays unavailable, check the logs of its static pods, and correct the spec. Or "+
+		"approve another control plane",
 		r.Machine.Name, other.Name, other.ServingProblem())
 }
 
@@ -49,7 +49,7 @@ func (r removal) waitForSecondAnnouncer() step.Decision {
 			"cluster endpoint. Resumes automatically when the read succeeds", r.Machine.Name)
 	}
 	return r.Wait(reasons.WaitingForAPIServer, "%s is the only control plane that is known to announce the virtual IP of the cluster "+
-		"endpoint. Approve another control plane that has the patch for that address. If the endpoint no longer needs the address, "+
+		"endpoint. Add the patch for that address to another control plane. If the endpoint no longer needs the address, "+
 		"remove it from the machine with talosctl", r.Machine.Name)
 }
 
@@ -59,7 +59,7 @@ func (r removal) waitForNextHolder() step.Decision {
 	for _, m := range r.Cluster.APIServers() {
 		if m.ID != r.Machine.ID && m.Endpoint != facts.NotAnnounced && m.ServingProblem() != "" {
 			return r.Wait(reasons.WaitingForAPIServer, "Talos may pass the virtual IP from %s to %s, which does not serve the Kubernetes "+
-				"API: %s. Resumes automatically when it does. Otherwise, check the logs of its static pods, and repair it with talosctl. "+
+				"API: %s. Resumes automatically when it does. Otherwise, check the logs of its static pods, and correct the spec. "+
 				"If that fails, run talosctl service kubelet restart on each holder, until a remaining machine that serves has the address",
 				r.Machine.Name, m.Name, m.ServingProblem())
 		}

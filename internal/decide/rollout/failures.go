@@ -6,28 +6,22 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// checkRemovedFailures blocks a change on all machines after a machine that failed with that change was removed.
+// checkRemovedFailures blocks a change on all machines after a machine that may have failed with that change was removed.
 func (r *candidate) checkRemovedFailures() step.Decision {
 	for _, f := range r.Cluster.FailedChanges {
-		if r.repeats(f.Change, f.Origin) {
+		if r.repeats(f.Change, f.Talos) {
 			return r.Wait(reasons.RolloutStopped, "The rollout is stopped: %s was removed before it became healthy with %s. Correct the "+
-				"spec of the cluster. After a correction elsewhere or of the installer alone, or to continue with the same change, set the "+
-				"annotation ichor.maesh.dev/retry of TalosCluster %s to a new value", f.Machine, f.Description, r.Cluster.Name)
+				"spec. To continue, set the annotation ichor.maesh.dev/retry of TalosCluster %s to a new value",
+				f.Machine, f.Description, r.Cluster.Name)
 		}
 	}
 	return nil
 }
 
 // repeats reports whether the change of the candidate may be a change that has failed on another machine. The ID alone is not enough,
-// because extensions and variables make it differ between machines.
-func (r *candidate) repeats(id string, origin facts.Origin) bool {
-	switch {
-	case r.change.ID == "" || r.change.ID == id:
-		return r.change.ID != ""
-	case r.change.Talos != "" || origin.Talos != "":
-		return r.change.Talos == origin.Talos
-	}
-	return origin.Revision != "" && origin.Revision == r.Cluster.Revision
+// because extensions and variables make it differ between machines. Any configuration change may still contain a failed one.
+func (r *candidate) repeats(id, talos string) bool {
+	return r.change.ID != "" && (r.change.ID == id || r.change.Talos == talos)
 }
 
 // checkFailures blocks the rollout if another machine was unhealthy with the change, or if the outcome of its last change is unknown.
@@ -54,7 +48,7 @@ func (r *candidate) checkFailure(o *facts.Machine) step.Decision {
 	switch {
 	case (r.change.ID != "" && c.Failed == r.change.ID) || (c.Reverted && isCompared):
 		return r.Wait(reasons.WaitingForTurn, failed, o.Name, c.Description)
-	case c.Failed != "" && (c.Unknown || (c.Pending && !isCompared)) && r.repeats(c.Failed, c.Origin):
+	case c.Failed != "" && (c.Unknown || (c.Pending && !isCompared)) && r.repeats(c.Failed, c.Talos):
 		return r.Wait(reasons.WaitingForTurn, failed+". If the spec is already corrected, set the annotation ichor.maesh.dev/retry of that "+
 			"TalosMachine to a new value", o.Name, c.Description)
 	case c.Unverified && c.Frozen:

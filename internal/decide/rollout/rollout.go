@@ -132,7 +132,7 @@ func (r *candidate) awaitWorkers() step.Decision {
 // needsChange reports whether a machine is not known to be healthy with the desired configuration.
 func (r *candidate) needsChange(o *facts.Machine) bool {
 	return o.Config.Pending || o.Config.Unverified || o.Config.Compared != r.Cluster.Generation ||
-		(o.Role == facts.ControlPlane && r.hasOtherPatch(o))
+		(o.Role == facts.ControlPlane && (r.hasOtherPatch(o) || (o.Config.Rejected && r.Machine.Role == facts.Worker)))
 }
 
 // hasOtherPatch reports whether a machine was last compared with another version of a patch that it shares with the candidate.

@@ -1,5 +1,7 @@
 package rules
 
+import "github.com/maesh/provider-ichor/internal/decide/facts"
+
 // Table has all rules. To add one, add a row here and a case to TestRules, and run make generate.
 var Table = []Rule{
 	{
@@ -19,7 +21,7 @@ var Table = []Rule{
 		Summary: "A patch without `substitute: true` has `${name}` for a defined variable. Embedded files and manifests are exempt.",
 	},
 	{
-		Name: "UnusableSetting", Result: Refused, check: unusableSetting, checkAdded: addedUnusableSetting, needsAllPatches: true,
+		Name: facts.RuleUnusableSetting, Result: Refused, check: unusableSetting, checkAdded: addedUnusableSetting, needsAllPatches: true,
 		Summary: "The kubelet or a control plane component has a setting that [fails only at the next boot](workflows.md#unusable-settings).",
 	},
 	{

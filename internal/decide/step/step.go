@@ -83,7 +83,7 @@ const (
 	SyncManifests Step = "SyncManifests"
 	// Reset wipes the machine.
 	Reset Step = reasons.Reset
-	// DeleteNode deletes the machine's Node.
+	// DeleteNode deletes the machine's Node, or else its former Node Act.Node.
 	DeleteNode Step = reasons.DeleteNode
 	// DeleteRestoredNode deletes the Node Act.Node, which a snapshot has restored although its machine was removed.
 	DeleteRestoredNode Step = "DeleteRestoredNode"
@@ -110,7 +110,7 @@ type Act struct {
 	Record facts.Record
 	// Member is the etcd member that a LeaveEtcd, RemoveMember or RemoveLostMember step removes.
 	Member facts.MemberID
-	// Node is the name of the Node that a DeleteRestoredNode step deletes.
+	// Node is the name of the Node that a DeleteNode or DeleteRestoredNode step deletes.
 	Node string
 	// Volumes are those whose claims a DeleteClaims step deletes.
 	Volumes []facts.LocalVolume

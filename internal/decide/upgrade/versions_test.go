@@ -200,3 +200,25 @@ func TestFailedPullNotice(t *testing.T) {
 		}
 	}
 }
+
+func TestNewMember(t *testing.T) {
+	for name, tc := range map[string]struct {
+		member                   NewMember
+		etcd                     string
+		needsSnapshot, isRefused bool
+	}{
+		"SameEtcd":         {member: NewMember{Talos: "v1.13.10", Members: []string{"v1.13.9"}}, etcd: "voter"},
+		"NewerEtcd":        {member: NewMember{Talos: "v1.14.1", Members: []string{"v1.13.9", "v1.14.1"}}, etcd: "voter", needsSnapshot: true},
+		"EtcdIsDown":       {member: NewMember{Talos: "v1.14.1", Members: []string{"v1.13.9"}}, etcd: "silent"},
+		"MembersAreTooOld": {NewMember{Talos: "v1.14.1", Members: []string{"v1.13.0"}}, "voter", true, true},
+		"RemovedFlag":      {NewMember{"v1.14.1", []string{"v1.13.9"}, []string{"experimental-x"}}, "voter", true, true},
+	} {
+		f, err := fixture.Parse("prod\ncp-1 " + tc.etcd)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if needsSnapshot, err := tc.member.Check(f); needsSnapshot != tc.needsSnapshot || (err != nil) != tc.isRefused {
+			t.Errorf("%s: got %t, %v", name, needsSnapshot, err)
+		}
+	}
+}

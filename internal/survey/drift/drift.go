@@ -196,7 +196,9 @@ func (c *comparison) run(ctx context.Context) (err error) {
 	if c.result.Contract = facts.Of(""); c.Access.Bundle().Contract() == "" {
 		return c.findContract(ctx)
 	}
-	for _, next := range []func(context.Context) error{c.compareActive, c.compareDisk, c.readVolumes, c.planUpgrade, c.compareKubernetes} {
+	for _, next := range []func(context.Context) error{
+		c.compareActive, c.compareDisk, c.readVolumes, c.planUpgrade, c.compareKubernetes, c.checkNextBoot,
+	} {
 		if err := next(ctx); err != nil {
 			return err
 		}

@@ -5,13 +5,14 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // FirstConfig returns the configuration for a machine in maintenance mode, or an error if the machine must not receive it. Such a machine
 // validates a configuration against the Talos version that it runs, not against the version that it installs.
-func (s Subject) FirstConfig(ctx context.Context) ([]byte, error) {
+func (s Subject) FirstConfig(ctx context.Context) (*machineconfig.Config, error) {
 	defer reservationOf(ctx).freeIfSmall()
 	medium, known := s.Live.TalosVersion.Get()
 	if !known {
@@ -32,7 +33,16 @@ func (s Subject) FirstConfig(ctx context.Context) ([]byte, error) {
 		return nil, s.explainRejection(ctx, err)
 	}
 	_, err = s.review(in, config, nil)
-	return config.Bytes, cmp.Or(err, s.checkFirstImage(in, config), s.checkStorage(config), s.checkLinks(config))
+	return config, cmp.Or(err, s.checkFirstImage(in, config), s.checkStorage(config), s.checkLinks(config))
+}
+
+// NewMember describes the etcd member that a machine runs after its first configuration.
+func (s Subject) NewMember(config *machineconfig.Config) upgrade.NewMember {
+	m := upgrade.NewMember{Talos: installer.Tag(config.InstallImage), Members: s.Members, ExperimentalArgs: config.ExperimentalEtcdArgs}
+	if s.isInstalled() {
+		m.Talos, _ = s.Live.TalosVersion.Get()
+	}
+	return m
 }
 
 // explainRejection names the Talos version of the machine as the cause of an error, if the desired version accepts the configuration.

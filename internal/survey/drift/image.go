@@ -42,8 +42,13 @@ func (s Subject) installed() upgrade.Installed {
 	}
 }
 
-// WithPeers returns the subject with the versions of the other control planes, which a first configuration needs.
+// WithPeers returns the subject with the state of the other machines, which a first configuration needs.
 func (s Subject) WithPeers(f facts.Cluster) Subject {
+	for i := range f.Machines {
+		if m := &f.Machines[i]; m.ID != facts.MachineID(s.Machine.GetUID()) && m.Config.Compared != 0 {
+			s.peers = append(s.peers, m.Config)
+		}
+	}
 	for _, m := range f.APIServers() {
 		// A new machine may report its boot medium.
 		if m.ID != facts.MachineID(s.Machine.GetUID()) && !m.Deleting && (m.Joined != "" || f.Bootstrapped == "") {

@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/spec"
@@ -38,6 +39,8 @@ type Subject struct {
 	Members []string
 	// Voters is like Members, but only has the healthy etcd voters. Other machines may report the version of their boot medium.
 	Voters []string
+	// peers are the other machines whose configuration was compared.
+	peers []facts.Config
 	// patchVersions receives the resource version of each Secret and ConfigMap that is read. It may be nil.
 	patchVersions *[]string
 }
@@ -72,6 +75,9 @@ func (s Subject) input(ctx context.Context, version string, running *machineconf
 		if !s.Image.IsKnown() {
 			return in, fmt.Errorf("cannot choose an installer for %q: its Talos image is unknown: %s. Resumes automatically when the machine "+
 				"reports its image", s.Machine.GetName(), s.Image.Why())
+		}
+		if s.Machine.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
+			in.Bundle = in.Bundle.ForNewAPIServer()
 		}
 		cluster := s.Cluster.Status.AtProvider.Versions
 		desired.Version = s.JoinVersion()

@@ -3,9 +3,13 @@ package drift
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
+	"slices"
+	"strings"
 
-	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/configure"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rules"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
@@ -19,9 +23,6 @@ func (s Subject) review(in machineconfig.Input, desired, running *machineconfig.
 		return nil, err
 	}
 	c := rules.Change{Machine: d, IsRunning: running != nil, AllowsNetworkChange: spec.AllowsNetworkChange(s.Cluster)}
-	// A machine that joins or restores a cluster may need a setting that the other machines have.
-	p := s.Cluster.Spec.ForProvider
-	c.IsUncertain = s.Cluster.GetAnnotations()[v1alpha1.AnnotationBootstrapped] != "" || p.SecretsRef != nil || p.RestoreFrom != nil
 	if running != nil {
 		previous := d
 		if !bytes.Equal(desired.Bytes, running.Bytes) { // Describing is half of the cost of a restart.
@@ -31,20 +32,46 @@ func (s Subject) review(in machineconfig.Input, desired, running *machineconfig.
 			c.BootVersion = previous.BootVersion
 		}
 		// A newer Talos version can have settings that this provider cannot read.
-		if c.IsUncertain, c.IsUnreadable = false, err != nil; err == nil {
+		if c.IsUnreadable = err != nil; err == nil {
 			c.Previous = &previous
 		}
 	}
 	for _, f := range rules.Check(c) {
-		switch f.Result {
-		case rules.Refused:
+		switch {
+		case f.Result == rules.Refused && (running != nil || !s.mayNeed(f.Rule)):
 			refusal = cmp.Or[error](refusal, RefusedError{errors.New(f.Rule + ": " + f.Message)})
-		case rules.Warning:
+		case f.Result != rules.Blocked:
 			warnings = append(warnings, f.Rule+": "+f.Message)
-		case rules.Blocked:
 		}
 	}
 	return warnings, refusal
+}
+
+// mayNeed reports whether a new machine may have to break a rule, because its cluster does. The settings of an imported or restored
+// cluster are unknown until one of its machines was compared. No machine needs a setting that stops its first boot.
+func (s Subject) mayNeed(rule string) bool {
+	p := s.Cluster.Spec.ForProvider
+	return rule != facts.RuleUnusableSetting && ((len(s.peers) == 0 && (p.SecretsRef != nil || p.RestoreFrom != nil)) ||
+		slices.ContainsFunc(s.peers, func(c facts.Config) bool { return c.Warnings.Has(rule) }))
+}
+
+// checkNextBoot refuses to start a change whose reboot would activate an unusable setting. If the desired configuration corrects such a
+// setting, the warning remains until the machine runs it, so that no operation reboots the machine before.
+func (c *comparison) checkNextBoot(context.Context) error {
+	warnings, _ := c.result.Warnings.Get()
+	i := slices.IndexFunc(warnings, func(w string) bool { return strings.HasPrefix(w, facts.RuleUnusableSetting) })
+	switch config := c.result.Config; {
+	case i >= 0 && configure.Verdict(config) == configure.NeedsReboot && !config.Last.Phase.IsOpen():
+		return RefusedError{errors.New(warnings[i])}
+	case i < 0 && facts.Is(config.Active, false):
+		version, _ := c.Live.TalosVersion.Get()
+		if settings, _ := c.running.Settings(); rules.CorrectsBoot(settings, facts.Settings{}, version) {
+			c.result.Warnings = facts.Of(
+				append(slices.Clone(warnings), facts.RuleUnusableSetting+": The machine has not received the correction yet"),
+			)
+		}
+	}
+	return nil
 }
 
 // correctsBoot reports whether the desired configuration removes a setting with which the next Talos version must not boot.

@@ -202,6 +202,15 @@ func (b *Bundle) ProbeBundles() (accepted, rejected *Bundle) {
 	return b.Rotated(), b.withPhase(RotationAccept)
 }
 
+// ForNewAPIServer returns the bundle for the first configuration of a control plane. Until every worker has dropped the old Kubernetes CA,
+// an API server must trust it, so the machine drops it later, in rollout order.
+func (b *Bundle) ForNewAPIServer() *Bundle {
+	if r := b.rotation; r != nil && r.Of == KubernetesCA && r.Phase == RotationDrop {
+		return b.withPhase(RotationSwap)
+	}
+	return b
+}
+
 // withPhase returns a copy of the bundle in a different rotation phase.
 func (b *Bundle) withPhase(p RotationPhase) *Bundle {
 	other, r := *b, *b.rotation

@@ -1,16 +1,20 @@
 package advice
 
 import (
+	"encoding/base64"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	admissionv1 "k8s.io/api/admission/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/connect"
 )
 
 // responseOf returns the refusal of a webhook that the API server selects by its own rules, or an empty string.
@@ -82,4 +86,57 @@ func TestSharedPatchReachesControlPlanesFirst(t *testing.T) {
 		t.Errorf("the worker was changed before the control plane: %q", w.Writes)
 	}
 	w.await("the worker has the edit", func(w *world) bool { return strings.Contains(string(w.box("w-1").Active), "c.d") })
+}
+
+func TestWorkersWaitForARejectedControlPlane(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	composing(1, func(s *topologyv1.TalosTopologySpec) {
+		s.ControlPlanes.ConfigPatches = []v1alpha1.ConfigPatch{{SecretKeyRef: &xpv2.LocalSecretKeySelector{Key: "patch"}}}
+		s.ControlPlanes.ConfigPatches[0].SecretKeyRef.Name = "missing"
+		withPatch(v1alpha1.PatchScopeAll, "machine: {sysctls: {a.b: '1'}}")(s)
+	}, "cp-1")(w)
+	w.expectNoChange("w-1")
+	w.topology.Spec.ControlPlanes.ConfigPatches = nil
+	w.await("both machines have the patch", allRun("a.b", "cp-1", "w-1"))
+}
+
+// TestControlPlaneJoinsWhileWorkersDropTheOldCA adds a control plane while a worker still has a certificate of the old Kubernetes CA.
+func TestControlPlaneJoinsWhileWorkersDropTheOldCA(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	composing(1, unchanged, "cp-1")(w)
+	w.rotates("authority", "Kubernetes")
+	w.await("the last phase has started", func(w *world) bool {
+		return w.cluster().Annotations[v1alpha1.AnnotationRotation] == connect.KubernetesDrop
+	})
+	w.annotate(poolWorker, holding, "rebuilding")
+	w.listControlPlane("cp-2")
+	w.removals("cp-1")
+	w.await("cp-2 has its configuration", func(w *world) bool { return w.box("cp-2").Active != nil })
+	if !w.runs("cp-2", base64.StdEncoding.EncodeToString(w.bundle.Secrets().Certs.K8s.Crt)) {
+		t.Fatal("the new API server rejects the kubelet of w-1")
+	}
+	w.await("cp-1 is removed", gone(cluster+"-cp-1"))
+	w.editMachine(poolWorker, func(m *v1alpha1.TalosMachine) { delete(m.Annotations, holding) })
+	w.await("the rotation is complete", succeeded("authority"))
+}
+
+// TestNewerEtcdJoinsAfterASnapshot replaces a control plane with one that has the next Talos minor version on its disk.
+func TestNewerEtcdJoinsAfterASnapshot(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	composing(1, unchanged, "cp-1")(w)
+	w.keepSnapshots(t.TempDir())
+	w.wait(8)
+	w.clock.Step(2 * time.Hour)
+	before := len(w.storedSnapshots())
+	w.topology.Spec.Versions.Talos = "v1.14.1"
+	w.listControlPlane("cp-2")
+	w.box("cp-2").Talos, w.box("cp-2").SystemDisk = "v1.14.1", "/dev/sda"
+	w.removals("cp-1")
+	w.await("cp-2 has its configuration", func(w *world) bool { return w.box("cp-2").Active != nil })
+	if len(w.storedSnapshots()) == before {
+		t.Error("etcd was upgraded without a current snapshot")
+	}
 }

@@ -66,6 +66,10 @@ func TestFailedChangeStaysStoppedAfterReplacement(t *testing.T) {
 				w.acceptUnwipedDisks()
 				return gone(cluster+"-cp-2")(w) && healthyVoters(3)(w)
 			})
+			w.topology.Spec.CertSANs = []string{"unrelated.example.org"}
+			if name == "Upgrade" { // A configuration change may be the correction of an upgrade.
+				w.topology.Spec.CertSANs = nil
+			}
 			w.expectNoChange("cp-1", "cp-3", "w-1")
 			w.retryRollout()
 			w.await("the rollout continues", func(w *world) bool { return w.hasReceivedChange("cp-3") })
@@ -108,6 +112,22 @@ func TestFailedChangeStaysStoppedWhileItsMachineIsOff(t *testing.T) {
 	w.await("w-1 has fallen back", func(w *world) bool { return rolledBackOf("w-1")(w) && w.lease() == nil })
 	w.losePower(w.box("w-1"))
 	w.expectNoChange("w-2")
+}
+
+// TestRevertedEditStopsNoLaterChange powers off a worker whose failed change is no longer in the spec.
+func TestRevertedEditStopsNoLaterChange(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.grown(1, "cp-1", "w-1", "w-2")
+	w.box("w-1").Firewalled = []byte("vm.swappiness")
+	w.patchAll("1")
+	w.await("the change is reverted", wentBack)
+	w.editCluster(func(c *v1alpha1.TalosCluster) { c.Spec.ForProvider.ConfigPatches, c.Generation = nil, c.Generation+1 })
+	w.await("the edit is undone", func(w *world) bool { return applied("w-1")(w) && applied("cp-1")(w) })
+	w.losePower(w.box("w-1"))
+	w.wait(2)
+	w.patchAll("2")
+	w.await("w-2 gets the next change", func(w *world) bool { return w.hasReceivedChange("w-2") })
 }
 
 // TestStagedChangeRespectsAPause pauses the cluster while a guard keeps cp-2 from booting the version that it has installed.

@@ -196,9 +196,8 @@ var machineStories = []story{
 			w.box("cp-1").Etcd = talos.Service{State: "Failed", Says: "context deadline exceeded"}
 		},
 		told: readyOf("cp-1"), ends: ready(three...),
-		ways: []follow{{words: "Reboot the machine when the cluster is ready for Bootstrap", do: func(w *world, _ string) {
+		ways: []follow{{words: "Resumes automatically with a reboot when all control planes are approved", do: func(w *world, _ string) {
 			w.add("cp-2", "cp-3")
-			w.reboot("cp-1")
 		}}},
 	},
 	{

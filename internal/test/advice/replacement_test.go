@@ -236,6 +236,16 @@ func hasMovedEndpoint(w *world) bool {
 
 func startSecondAPIServer(w *world, _ string) { w.box("cp-2").Pods = nil }
 
+// correctSecondAPIServer adds a patch with which the API server starts, while the number of control planes is even.
+func correctSecondAPIServer(w *world, _ string) {
+	w.OnConfig = func(b *box) { b.Pods = nil }
+	withPatch(v1alpha1.PatchScopeAll, "machine: {sysctls: {a.b: '1'}}")(&w.topology.Spec)
+	w.await("cp-2 is corrected", func(w *world) bool { return w.runs("cp-2", "a.b") })
+	if w.hasReceivedChange("w-1") {
+		w.t.Error("a worker was changed while the number of control planes was even")
+	}
+}
+
 // replacementStories follow the messages about a replacement that cannot join or cannot take over.
 var replacementStories = []story{
 	{
@@ -243,7 +253,7 @@ var replacementStories = []story{
 		ways: []follow{
 			{words: "Resumes automatically when it does", do: startSecondAPIServer},
 			{words: "check the logs of its static pods", do: startSecondAPIServer},
-			{words: "repair it with talosctl", do: startSecondAPIServer},
+			{words: "correct the spec", do: correctSecondAPIServer},
 			{words: "approve another control plane", do: func(w *world, _ string) { w.listControlPlane("cp-3") }},
 		},
 	},
@@ -260,9 +270,8 @@ var replacementStories = []story{
 		name:  "LastAnnouncer",
 		begin: func(w *world) { withHolder(w, "cp-1"); w.removals("cp-1") },
 		told:  removalOf(cluster + "-cp-1"), ends: hasMovedEndpoint,
-		ways: []follow{{words: "Approve another control plane that has the patch", do: func(w *world, _ string) {
-			w.listControlPlane("cp-5")
-			w.announceEndpoint("cp-5")
+		ways: []follow{{words: "Add the patch for that address to another control plane", do: func(w *world, _ string) {
+			w.announceEndpoint("cp-4")
 		}}, {words: "remove it from the machine with talosctl", do: func(w *world, _ string) { w.box("cp-1").VirtualIP = netip.Addr{} }}},
 	},
 	{
@@ -282,7 +291,7 @@ var replacementStories = []story{
 		ways: []follow{
 			{words: "Resumes automatically when it does", do: startSecondAPIServer},
 			{words: "check the logs of its static pods", do: startSecondAPIServer},
-			{words: "repair it with talosctl", do: startSecondAPIServer},
+			{words: "correct the spec", do: correctSecondAPIServer},
 			{words: "run talosctl service kubelet restart on each holder", do: func(w *world, _ string) {
 				for _, name := range three[:2] { // The address passes through cp-2.
 					w.must(w.API(w.box(name).Address, false).RestartKubelet(w.t.Context()))

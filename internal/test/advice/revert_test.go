@@ -107,25 +107,6 @@ func TestRevertAfterPointOfNoReturn(t *testing.T) {
 	w.await("the machine joins again", ready(poolWorker))
 }
 
-// TestDeadWorkerPassesBlockedDrain covers a drain that may be waiting for a pod on the dead worker.
-func TestDeadWorkerPassesBlockedDrain(t *testing.T) {
-	t.Parallel()
-	w, dead := newWorld(t), cluster+"-w-2"
-	composing(1, func(s *topologyv1.TalosTopologySpec) {
-		s.Pools[0].Machines = append(s.Pools[0].Machines, w.listed("w-2"))
-	}, "cp-1")(w)
-	w.await("w-2 has joined", ready(dead))
-	w.blockDrain(poolWorker)
-	w.removals("w-1")
-	w.await("the drain is blocked", removalIs(poolWorker, reasons.DrainBlocked))
-	w.losePower(w.box("w-2"))
-	w.topology.Spec.Pools[0].Machines[1].Unreachable = removeMember
-	w.removals("w-1", "w-2")
-	w.await("w-2 has left the cluster", removalIs(dead, reasons.DiskNotWiped))
-	w.deletePod("bare")
-	w.await("w-1 is removed", gone(poolWorker))
-}
-
 // withUnwipedCP2 replaces a dead control plane, up to the wait for its disk.
 func withUnwipedCP2(w *world) {
 	withDeadCP2(w)

@@ -116,7 +116,9 @@ var proofs = []row{
 	},
 	{"internal/decide/step.grant", []string{"internal/decide/step.Target.Act"}},
 	{"internal/decide/step.Target.Act", []string{
+		"internal/decide/bootstrap.NextRepair",
 		"internal/decide/bootstrap.selectTarget",
+		"internal/decide/configure.change.deleteFormerNode",
 		"internal/decide/configure.change.confirm",
 		"internal/decide/configure.change.install",
 		"internal/decide/configure.change.postpone",

@@ -113,8 +113,8 @@ var layout = map[string]layer{
 	"internal/decide/install": {imports: []string{"internal/decide/etcd", "internal/decide/facts"}},
 	"internal/decide/upgrade": {
 		imports: []string{
-			"apis/phase", "internal/compat", "internal/decide/configure", "internal/decide/facts", "internal/decide/guard",
-			"internal/decide/installer", "internal/decide/rollout", "internal/decide/step",
+			"apis/phase", "internal/compat", "internal/decide/configure", "internal/decide/etcd", "internal/decide/facts",
+			"internal/decide/guard", "internal/decide/installer", "internal/decide/rollout", "internal/decide/step",
 		},
 	},
 	"internal/decide/rejoin": {
@@ -386,7 +386,7 @@ var layout = map[string]layer{
 		imports: []string{
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/test/lab", "internal/test/lab/crossplane",
 			"internal/test/lab/flux", "internal/test/lab/kubernetes", "internal/test/lab/probe", "internal/test/lab/s3",
-			"internal/test/lab/tools", "internal/test/lab/vm",
+			"internal/test/lab/tools", "internal/test/lab/vm", "internal/test/lab/soak",
 		},
 		never: noTalosAPI,
 	},
@@ -481,6 +481,7 @@ var layout = map[string]layer{
 			"internal/ichorctl/preview", "internal/ichorctl/scaffold", "internal/ichorctl/support", "internal/ichorctl/ui",
 			"internal/ichorctl/view", "internal/kube/optimistic", "internal/snapshotstore", "internal/spec", "internal/survey",
 			"internal/talos", "internal/talos/address", "internal/talos/pki", "internal/topology/roster", "internal/version",
+			"internal/ichorctl/pins",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},

@@ -181,6 +181,9 @@ func (m *Machine) joinGradually() {
 	if m.Etcd.State == "Preparing" {
 		m.Etcd = talos.Service{}
 	}
+	if m.Stage == Booting && m.Member == 0 && m.Etcd.State == "Failed" {
+		return // The boot sequence waits for etcd.
+	}
 	if m.IsControlPlane() && m.Etcd.State == "" && m.OldCluster == nil {
 		switch _, hasLearner := c.Learner(); {
 		case c.isListed(m.Member):

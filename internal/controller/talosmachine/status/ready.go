@@ -110,7 +110,7 @@ func etcdProblem(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) st
 	cause := cmp.Or(live.EtcdLastEvent, "no cause reported")
 	if f.Bootstrapped == "" {
 		return fmt.Sprintf(". Its etcd service has failed (%s), because the cluster was not bootstrapped in time. "+
-			"Reboot the machine when the cluster is ready for Bootstrap", cause)
+			"Resumes automatically with a reboot when all control planes are approved", cause)
 	}
 	return fmt.Sprintf(". Its etcd service has failed (%s), and Talos restarts it only after a reboot. See talosctl service etcd and "+
 		"talosctl dmesg, correct the cause, and reboot the machine", cause)
