@@ -14,7 +14,7 @@ type FailedChange struct {
 	// Change identifies the change, as in ChangeRecord.
 	Change string `json:"change"`
 	// Talos is the version of a Talos upgrade, such as v1.14.1. No machine is upgraded to that version, regardless of its image. If it is
-	// empty, no configuration is changed.
+	// empty, all changes are stopped.
 	Talos string `json:"talos,omitempty"`
 	// Revision is in stored records only, and has no effect.
 	Revision string `json:"revision,omitempty"`

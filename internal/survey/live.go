@@ -125,6 +125,9 @@ func observeEtcd(ctx context.Context, talosAPI Machine, s *machineResponse, live
 		// The order matters: the data directory is reliable only once the service is in the Preparing state.
 		live.EtcdData = known(talosAPI.HasEtcdData(ctx))
 	}
+	if err == nil && service.State == "Failed" {
+		live.BootedAt = known(talosAPI.BootTime(ctx))
+	}
 	if why := whyEtcdIsDown(service, err); why != "" {
 		s.status = facts.Unknown[talos.EtcdStatus](why)
 		s.members = facts.Unknown[[]talos.Member](why)

@@ -11,10 +11,10 @@ import (
 )
 
 const (
-	// repairDelay is how long a join must have been stuck. A learner starts within seconds, because Talos pulls the image first.
-	repairDelay = 10 * time.Minute
-	// maxReboots ends the attempts for an etcd service that fails for another cause than a timeout.
-	maxReboots = 2
+	// learnerLimit is when a learner counts as abandoned. It starts within seconds, because Talos pulls the image first.
+	learnerLimit = 10 * time.Minute
+	// joinLimit is how long the etcd service waits. It also limits the rate of reboots if that service fails for another cause.
+	joinLimit = 30 * time.Minute
 )
 
 // NextRepair returns the step that lets a new control plane start its etcd member, after Talos has stopped trying.
@@ -42,17 +42,17 @@ func NextRepair(f facts.Cluster) step.Decision {
 func hasAbandonedLearner(t step.Target) bool {
 	f := t.Cluster
 	isWaiting := facts.Is(t.Live.EtcdData, false) || facts.Is(t.Live.EtcdService, "Failed")
-	return isWaiting && f.TakenAt.Sub(f.UnstartedSince) > repairDelay &&
+	return isWaiting && f.TakenAt.Sub(f.UnstartedSince) > learnerLimit &&
 		slices.ContainsFunc(etcd.HealthOf(f).Members, func(c etcd.Condition) bool {
 			return c.ID == f.UnstartedLearner && c.Unstarted && c.AddedFor == t.Machine.Name
 		})
 }
 
-// hasExpired reports whether the etcd service of a new machine has failed. Talos waits 30 minutes, and starts it again only in a new boot.
+// hasExpired reports whether the etcd service of a machine that never had a member has failed. Talos starts it again only in a new boot.
 func hasExpired(t step.Target) bool {
-	install := t.Machine.Install
-	return facts.Is(t.Live.EtcdService, "Failed") && install.Phase != "" && install.Restarts < maxReboots &&
-		t.Cluster.TakenAt.Sub(install.Since) > repairDelay
+	booted, known := t.Live.BootedAt.Get()
+	return facts.Is(t.Live.EtcdService, "Failed") && t.Live.Stage == "booting" && t.Machine.LastMember == 0 && known &&
+		t.Cluster.TakenAt.Sub(booted) > joinLimit
 }
 
 // canStartEtcd reports whether a reboot disrupts nothing, and etcd would then be bootstrapped or accept the machine.

@@ -154,7 +154,7 @@ func (h change) next() step.Decision {
 	case Unsaved:
 		return step.First(h.checkBootable, h.awaitRevert, h.Finish, h.confirm)
 	case InSync:
-		return step.First(h.checkNextBoot, h.verifyChangedKeys, h.Finish, h.confirm, h.deleteFormerNode, h.updateNode)
+		return step.First(h.checkNextBoot, h.verifyChangedKeys, h.Finish, h.confirm, h.updateNode)
 	case Unknown:
 	}
 	return h.waitForVerdict()
@@ -360,6 +360,9 @@ func (h change) deleteFormerNode() step.Decision {
 // updateNode sets the Node's labels and taints. A taint may evict pods, so this step runs last, on one healthy machine at a time.
 func (h change) updateNode() step.Decision {
 	node, _ := h.Machine.Node.Get()
+	if node.Former != "" {
+		return step.First(h.awaitOrder, h.deleteFormerNode)
+	}
 	if !node.Outdated || (node.AwaitsImage && h.c.UpgradeIsDue) {
 		return nil
 	}

@@ -253,6 +253,8 @@ type Live struct {
 	// EtcdData reports whether the etcd data directory has any content. It is only queried in state Preparing. Without data, the service
 	// stays in that state until it is bootstrapped or joins. With data, it stays there for a few seconds after each boot.
 	EtcdData Known[bool]
+	// BootedAt is when the machine booted. It is only queried if the etcd service has failed.
+	BootedAt Known[time.Time]
 	// EtcdLastEvent is the last event of the etcd service, or empty. It is only displayed and never affects a decision.
 	EtcdLastEvent string
 	// InstallError is the error that keeps Talos 1.14 or later from installing, or empty. It is only displayed.
@@ -346,9 +348,12 @@ func (c Cluster) APIServers() []Machine {
 }
 
 // IsAwaited reports whether m is a remaining control plane while the removal of another one waits for an API server. A change of m may be
-// the only way to end that wait, and thereby the even control plane count.
+// the only way to end that wait, and thereby the even control plane count. Once m is cordoned for it, the removal waits for that cordon.
 func (c Cluster) IsAwaited(m Machine) bool {
-	return m.IsApprovedControlPlane() && !m.Deleting && slices.ContainsFunc(c.APIServers(), func(o Machine) bool { return o.AwaitsAPIServer })
+	node, _ := m.Node.Get()
+	return m.IsApprovedControlPlane() && !m.Deleting && slices.ContainsFunc(c.APIServers(), func(o Machine) bool {
+		return o.AwaitsAPIServer || (node.OwnCordon && o.Deleting && o.Record == nil && o.ServingProblem() == "")
+	})
 }
 
 // ApprovedControlPlanes returns the number of approved control planes. It excludes machines that are kept out of etcd, which would

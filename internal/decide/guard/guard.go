@@ -48,10 +48,13 @@ func Defragment(f facts.Cluster, t facts.MachineID) *Refusal {
 
 // Change runs all checks that precede a configuration change on a running machine. They are the etcd checks of a reboot, because a change
 // can restart or break services. For the only control plane, it checks just the identity: there is no redundancy to protect, and a user
-// must be able to fix a broken configuration. The same applies to its replacement, while the removal waits for that machine.
+// must be able to fix a broken configuration. While its removal waits for the replacement, that machine needs no spare voter either.
 func Change(f facts.Cluster, t facts.MachineID) *Refusal {
-	if m, _ := f.Machine(t); isOnlyControlPlane(f, t) || (f.ApprovedControlPlanes() == 2 && f.IsAwaited(m)) {
+	if isOnlyControlPlane(f, t) {
 		return Identity(f, t)
+	}
+	if m, _ := f.Machine(t); f.ApprovedControlPlanes() == 2 && f.IsAwaited(m) {
+		return cmp.Or(Identity(f, t), runChecks(f, t, true, pairChecks))
 	}
 	r := outage(f, t)
 	if r != nil && (r.Reason == reasons.NoLeader || r.Reason == reasons.UnknownMembers) {

@@ -52,6 +52,7 @@ var (
 	}
 	leaveChecks    = append(slices.Clone(rebootChecks), replacementIsMissing)
 	teardownChecks = []check{leaderIsMissing, listIsUnknown, votersDisagree, quorumWouldBreak}
+	pairChecks     = []check{leaderIsMissing, listIsUnknown, votersDisagree, alarmIsRaised, learnerIsPresent, otherIsUnhealthy}
 )
 
 // runChecks runs a chain of checks to decide whether the target's member may be removed or, if stays is true, stopped temporarily. It

@@ -42,7 +42,7 @@ func (p *planning) yields(m *Machine) bool {
 		slices.ContainsFunc(p.out.Requested, func(name string) bool {
 			other := p.machines[name]
 			return other != nil && other.isDeadWorker() && !other.Deleting && !other.Orphaned && checkRemovable(other) == nil &&
-				!p.awaitsOddCount(other)
+				!p.awaitsOddCount(other) && p.awaitAdditions(other) == nil
 		})
 }
 

@@ -19,11 +19,15 @@ type NewMember struct {
 }
 
 // Check applies the rules of an etcd upgrade. It reports whether the join must wait for a snapshot, which needs an available etcd.
+// Otherwise a control plane is configured only if no machine has etcd data.
 func (n NewMember) Check(f facts.Cluster) (needsSnapshot bool, err error) {
 	oldest := compat.Oldest(n.Members)
-	if !compat.HasOlderEtcd(oldest, n.Talos) || !etcd.HealthOf(f).IsAvailable() {
+	if !compat.HasOlderEtcd(oldest, n.Talos) {
 		return false, nil
 	}
 	err = cmp.Or(compat.CheckEtcdStep(n.Members, n.Talos), CheckEtcdArgs(oldest, n.Talos, n.ExperimentalArgs))
-	return f.TakenAt.Sub(f.LastSnapshot) >= facts.MaxSnapshotAge, err
+	return etcd.HealthOf(f).IsAvailable() && f.TakenAt.Sub(f.LastSnapshot) >= facts.MaxSnapshotAge, err
 }
+
+// IsVersion reports whether the tag of an image is a version.
+func IsVersion(tag string) bool { return compat.Minor(tag) != "" }

@@ -222,3 +222,9 @@ func TestNewMember(t *testing.T) {
 		}
 	}
 }
+
+func TestIsVersion(t *testing.T) {
+	if !IsVersion("v1.14.1") || IsVersion("latest") || IsVersion("") {
+		t.Error("only v1.14.1 is a version")
+	}
+}

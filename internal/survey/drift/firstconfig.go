@@ -41,6 +41,8 @@ func (s Subject) NewMember(config *machineconfig.Config) upgrade.NewMember {
 	m := upgrade.NewMember{Talos: installer.Tag(config.InstallImage), Members: s.Members, ExperimentalArgs: config.ExperimentalEtcdArgs}
 	if s.isInstalled() {
 		m.Talos, _ = s.Live.TalosVersion.Get()
+	} else if !upgrade.IsVersion(m.Talos) { // An image with a digest or another tag stands for the desired version.
+		m.Talos = s.installer().Version
 	}
 	return m
 }

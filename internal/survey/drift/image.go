@@ -45,7 +45,7 @@ func (s Subject) installed() upgrade.Installed {
 // WithPeers returns the subject with the state of the other machines, which a first configuration needs.
 func (s Subject) WithPeers(f facts.Cluster) Subject {
 	for i := range f.Machines {
-		if m := &f.Machines[i]; m.ID != facts.MachineID(s.Machine.GetUID()) && m.Config.Compared != 0 {
+		if m := &f.Machines[i]; m.ID != facts.MachineID(s.Machine.GetUID()) && m.Joined != "" {
 			s.peers = append(s.peers, m.Config)
 		}
 	}

@@ -39,7 +39,7 @@ type Subject struct {
 	Members []string
 	// Voters is like Members, but only has the healthy etcd voters. Other machines may report the version of their boot medium.
 	Voters []string
-	// peers are the other machines whose configuration was compared.
+	// peers are the other machines that have joined.
 	peers []facts.Config
 	// patchVersions receives the resource version of each Secret and ConfigMap that is read. It may be nil.
 	patchVersions *[]string

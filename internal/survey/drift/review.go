@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rules"
@@ -47,12 +48,14 @@ func (s Subject) review(in machineconfig.Input, desired, running *machineconfig.
 	return warnings, refusal
 }
 
-// mayNeed reports whether a new machine may have to break a rule, because its cluster does. The settings of an imported or restored
-// cluster are unknown until one of its machines was compared. No machine needs a setting that stops its first boot.
+// mayNeed reports whether a first configuration may have to break a rule, because its cluster does. That is unknown for a former member,
+// and for the first machine of an imported or restored cluster. No machine needs a setting that stops its first boot.
 func (s Subject) mayNeed(rule string) bool {
 	p := s.Cluster.Spec.ForProvider
-	return rule != facts.RuleUnusableSetting && ((len(s.peers) == 0 && (p.SecretsRef != nil || p.RestoreFrom != nil)) ||
-		slices.ContainsFunc(s.peers, func(c facts.Config) bool { return c.Warnings.Has(rule) }))
+	isUnknown := s.Machine.GetAnnotations()[v1alpha1.AnnotationJoined] != "" ||
+		(len(s.peers) == 0 && (p.SecretsRef != nil || p.RestoreFrom != nil))
+	return rule != facts.RuleUnusableSetting &&
+		(isUnknown || slices.ContainsFunc(s.peers, func(c facts.Config) bool { return c.Warnings.Has(rule) }))
 }
 
 // checkNextBoot refuses to start a change whose reboot would activate an unusable setting. If the desired configuration corrects such a

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -52,6 +54,13 @@ func TestExpiredEtcdIsRestarted(t *testing.T) {
 	composing(3, unchanged, three...)(w)
 	withExpiredEtcd(w, "cp-4")
 	w.removals("cp-1")
+	boots := w.box("cp-4").Boots + 1
+	w.await("cp-4 reboots", func(w *world) bool { return w.box("cp-4").Boots == boots })
+	w.box("cp-4").Etcd.State = "Failed"
+	if w.wait(8); w.box("cp-4").Boots > boots {
+		t.Fatal("cp-4 was rebooted again right after an early failure")
+	}
+	w.clock.Step(30 * time.Minute)
 	w.await("cp-1 is replaced", func(w *world) bool { return gone(cluster+"-cp-1")(w) && healthyVoters(3)(w) })
 }
 
@@ -95,4 +104,29 @@ func TestRevertedHostnameLeavesNoNode(t *testing.T) {
 	w.await("only the old Node remains", func(w *world) bool {
 		return w.Node("renamed") == nil && !w.isCordoned(poolWorker) && strings.Contains(configOf(poolWorker)(w), "reverted")
 	})
+}
+
+// TestCorrectionWithAReboot drains a control plane for several reconciles while the removal of another one waits for the correction.
+func TestCorrectionWithAReboot(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	withHolder(w, three...)
+	broken := w.box("cp-2")
+	broken.Pods = []talos.StaticPod{{Name: "kube-apiserver", Version: "2"}}
+	w.removals("cp-1")
+	w.await("the removal waits", removalIs(cluster+"-cp-1", reasons.WaitingForAPIServer))
+	w.blockDrain(cluster + "-cp-2")
+	m := &w.topology.Spec.ControlPlanes.Machines[1]
+	m.ConfigPatches = append(m.ConfigPatches, v1alpha1.ConfigPatch{Inline: "machine: {env: {A: b}}"})
+	w.await("cp-2 is cordoned", func(w *world) bool { return w.isCordoned(cluster + "-cp-2") })
+	for range 8 {
+		if w.turn(); !w.isCordoned(cluster + "-cp-2") {
+			t.Fatalf("the drain was undone:\n%s", w.state())
+		}
+	}
+	boots := broken.Boots
+	w.deletePod("bare")
+	w.await("cp-2 reboots", func(*world) bool { return broken.Boots > boots })
+	broken.Pods = nil
+	w.await("cp-1 is removed", gone(cluster+"-cp-1"))
 }

@@ -39,11 +39,13 @@ type editRun struct {
 	operation    chan struct{}
 	operationErr error
 	operations   int
+	succeeded    []v1alpha1.OperationKind
 }
 
 // runEdits runs one campaign of random edits for each seed, on one cluster.
 func (e *E2E) runEdits(ctx context.Context, seeds []uint64) (err error) {
-	r := &editRun{classRun: &classRun{E2E: e, class: vm.Class, image: "first"}, wipes: &wipeMonitor{E2E: e}, operation: make(chan struct{})}
+	c := &classRun{E2E: e, class: vm.Class, image: "first"}
+	r := &editRun{classRun: c, wipes: &wipeMonitor{classRun: c}, operation: make(chan struct{})}
 	close(r.operation)
 	defer r.stop()
 	ctx, cancel := context.WithCancel(ctx)
@@ -64,7 +66,18 @@ func (e *E2E) runEdits(ctx context.Context, seeds []uint64) (err error) {
 			Run:  func(ctx context.Context) error { return r.runCampaign(ctx, seed) },
 		})
 	}
+	if len(seeds) > 2 { // A single campaign may miss a case by chance.
+		checks = append(checks, probe.Check{Name: "the campaigns have canceled a removal, and completed each operation", Run: r.checkCoverage})
+	}
 	return probe.RunChecks(ctx, "soak", checks, e.out)
+}
+
+func (r *editRun) checkCoverage(context.Context) error {
+	if r.wipes.canceled == 0 || !slices.Contains(r.succeeded, v1alpha1.OperationShutdown) ||
+		!slices.Contains(r.succeeded, v1alpha1.OperationReset) {
+		return fmt.Errorf("%s; these operations have succeeded: %q", r.wipes, r.succeeded)
+	}
+	return nil
 }
 
 func (r *editRun) createCluster(ctx context.Context) error {
@@ -236,6 +249,9 @@ func (r *editRun) operate(ctx context.Context, kind v1alpha1.OperationKind, mach
 		}
 		return fmt.Errorf("its phase is %s: %s", op.Status.Phase, op.Status.Message)
 	})
+	if op.Status.Phase == v1alpha1.OperationSucceeded {
+		r.succeeded = append(r.succeeded, kind)
+	}
 	r.sayf("        the %s of %s has the phase %s: %s\n", kind, machine, op.Status.Phase, op.Status.Message)
 	return err
 }
@@ -261,10 +277,9 @@ func (r *editRun) checkVMs(ctx context.Context, s soak.Spec) error {
 	if err != nil || len(vms) != s.Count+s.VMs {
 		return errors.Join(err, fmt.Errorf("%d VMs exist", len(vms)))
 	}
-	for _, o := range vms {
-		spec, _ := o.Object["spec"].(map[string]any)
-		if strings.Contains(o.GetName(), soak.VMs) && spec["cpus"] != int64(s.CPUs) {
-			return fmt.Errorf("VM %s has %v CPUs", o.GetName(), spec["cpus"])
+	for name, cpus := range workerCPUs(vms) {
+		if cpus != s.CPUs {
+			return fmt.Errorf("VM %s has %d CPUs", name, cpus)
 		}
 	}
 	return nil

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -21,7 +23,7 @@ import (
 // A wipeMonitor checks that a machine is reset only for a Reset operation or after the deletion of its TalosMachine, and that the spec
 // requested each deletion.
 type wipeMonitor struct {
-	*E2E
+	*classRun
 
 	mu      sync.Mutex
 	history soak.History
@@ -77,8 +79,9 @@ func (w *wipeMonitor) observe(ctx context.Context) {
 	calls, callsErr := w.lab.Fleet.Changes(ctx, "", w.lastCall)
 	fleet, fleetErr := w.lab.Fleet.Machines(ctx)
 	machines, machinesErr := w.machines(ctx)
+	vms, vmsErr := w.listVMs(ctx)
 	operations := &v1alpha1.TalosOperationList{}
-	if errors.Join(callsErr, fleetErr, machinesErr, w.kube.List(ctx, operations, client.InNamespace(namespace))) != nil {
+	if errors.Join(callsErr, fleetErr, machinesErr, vmsErr, w.kube.List(ctx, operations, client.InNamespace(namespace))) != nil {
 		return // The next observation covers the same calls.
 	}
 	w.mu.Lock()
@@ -89,7 +92,7 @@ func (w *wipeMonitor) observe(ctx context.Context) {
 	for _, m := range fleet {
 		w.addresses[m.Name] = m.Address
 	}
-	mayWipe := w.checkDeletions(machines, operations.Items)
+	mayWipe := w.checkDeletions(machines, operations.Items, workerCPUs(vms))
 	for _, c := range calls {
 		if w.lastCall = c.Seq; c.Method != probe.CallReset {
 			continue
@@ -101,8 +104,21 @@ func (w *wipeMonitor) observe(ctx context.Context) {
 	w.mayWipe = mayWipe
 }
 
+// workerCPUs returns the parameter of each worker VM by name.
+func workerCPUs(vms []unstructured.Unstructured) map[string]int {
+	all := map[string]int{}
+	for _, o := range vms {
+		if cpus, _, _ := unstructured.NestedInt64(o.Object, "spec", "cpus"); strings.Contains(o.GetName(), soak.VMs) {
+			all[o.GetName()] = int(cpus)
+		}
+	}
+	return all
+}
+
 // checkDeletions updates the members, and returns the addresses of the machines that may be reset.
-func (w *wipeMonitor) checkDeletions(machines []v1alpha1.TalosMachine, operations []v1alpha1.TalosOperation) (mayWipe []string) {
+func (w *wipeMonitor) checkDeletions(
+	machines []v1alpha1.TalosMachine, operations []v1alpha1.TalosOperation, cpus map[string]int,
+) (mayWipe []string) {
 	var members []soak.Member
 	for i := range machines {
 		m := &machines[i]
@@ -110,7 +126,13 @@ func (w *wipeMonitor) checkDeletions(machines []v1alpha1.TalosMachine, operation
 			continue
 		}
 		_, name, _ := strings.Cut(m.Name, "-")
-		member := soak.Member{Name: name, Group: m.Labels[topology.LabelPool], IsDeleted: m.DeletionTimestamp != nil}
+		member := soak.Member{
+			Name: name, Group: m.Labels[topology.LabelPool], IsDeleted: m.DeletionTimestamp != nil, Created: m.CreationTimestamp.Time,
+			CPUs: cpus[m.Name], IsReady: probe.True(m, xpv2.TypeReady) == nil,
+		}
+		if i := slices.IndexFunc(w.members, func(o soak.Member) bool { return o.Name == name }); i >= 0 && m.IsLeaving() {
+			member.IsReady = w.members[i].IsReady // The removal itself ends the readiness.
+		}
 		members = append(members, member)
 		if member.IsDeleted || slices.ContainsFunc(operations, func(o v1alpha1.TalosOperation) bool {
 			return o.Spec.Kind == v1alpha1.OperationReset && o.Status.FinishedAt == nil && slices.Contains(o.Spec.Targets.Machines, m.Name)

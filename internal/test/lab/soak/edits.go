@@ -89,8 +89,11 @@ func other(e Edit, current int, values ...int) int {
 // A Member is an approved TalosMachine of the topology.
 type Member struct {
 	// Name is the name in the topology.
-	Name, Group string
-	IsDeleted   bool
+	Name, Group        string
+	IsDeleted, IsReady bool
+	Created            time.Time
+	// CPUs is set for a worker VM.
+	CPUs int
 }
 
 // A History holds the commits of a topology.
@@ -128,6 +131,20 @@ func (h *History) Next(e Edit, members []Member) Spec {
 	return s
 }
 
+func (s Spec) replaces(m Member) bool {
+	return s.Removal == m.Name || (m.CPUs != 0 && m.CPUs != s.CPUs)
+}
+
+// hasReplaced reports whether a spec requested the replacement of a machine between its creation and a time.
+func (h *History) hasReplaced(m Member, until time.Time) bool {
+	for i, s := range h.specs {
+		if h.times[i].After(m.Created) && h.times[i].Before(until.Add(time.Second)) && s.replaces(m) { // Creation times have whole seconds.
+			return true
+		}
+	}
+	return false
+}
+
 // commitLatency is how long Crossplane may still act on a spec after the next commit.
 const commitLatency = 3 * time.Second
 
@@ -141,7 +158,9 @@ func (h *History) CheckDeletion(m Member, before []Member, at time.Time) error {
 		remaining := slices.DeleteFunc(slices.Clone(before), func(o Member) bool {
 			return o.Group != m.Group || o.IsDeleted || o.Name == m.Name || o.Name == s.Removal
 		})
-		if s.Removal == m.Name || len(remaining) >= s.Size(m.Group) {
+		isReplacement := func(o Member) bool { return o.Created.After(m.Created) && h.hasReplaced(m, o.Created) }
+		isReverted := m.IsReady && !s.replaces(m) && slices.ContainsFunc(remaining, isReplacement) // The replacement is the surplus.
+		if s.Removal == m.Name || (len(remaining) >= s.Size(m.Group) && !isReverted) {
 			return nil
 		}
 	}

@@ -7,7 +7,8 @@ import (
 
 func TestCheckDeletion(t *testing.T) {
 	start := time.Unix(1000, 0)
-	a, b := Member{Name: "a", Group: Listed}, Member{Name: "b", Group: Listed}
+	a, b := Member{Name: "a", Group: Listed, IsReady: true}, Member{Name: "b", Group: Listed}
+	replacement := Member{Name: "c", Group: Listed, Created: start.Add(4 * time.Second)}
 	for name, tc := range map[string]struct {
 		edit    Spec
 		before  []Member
@@ -19,6 +20,7 @@ func TestCheckDeletion(t *testing.T) {
 		"BeforeTheEdit":         {Spec{Listed: 1}, []Member{a, b}, time.Second, false},
 		"RightAfterTheRevert":   {Spec{Listed: 1}, []Member{a, b}, 11 * time.Second, true},
 		"AfterTheRevert":        {Spec{Listed: 1}, []Member{a, b}, 14 * time.Second, false},
+		"ReplacedAndReverted":   {Spec{Listed: 2, Removal: "a"}, []Member{a, b, replacement}, 14 * time.Second, false},
 		"AnotherMachineIsNamed": {Spec{Listed: 1, Removal: "b"}, []Member{a, b}, 5 * time.Second, false},
 		"AnotherMachineIsGoing": {Spec{Listed: 1}, []Member{a, {Name: "b", Group: Listed, IsDeleted: true}}, 5 * time.Second, false},
 		"SurplusInAnotherGroup": {Spec{Listed: 1}, []Member{a, {Name: "b", Group: VMs}}, 5 * time.Second, false},
