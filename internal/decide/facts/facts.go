@@ -352,7 +352,8 @@ func (c Cluster) APIServers() []Machine {
 func (c Cluster) IsAwaited(m Machine) bool {
 	node, _ := m.Node.Get()
 	return m.IsApprovedControlPlane() && !m.Deleting && slices.ContainsFunc(c.APIServers(), func(o Machine) bool {
-		return o.AwaitsAPIServer || (node.OwnCordon && o.Deleting && o.Record == nil && o.ServingProblem() == "")
+		cannotTakeOver := m.ServingProblem() != "" || (o.Endpoint == Announced && m.Endpoint != Announced)
+		return o.AwaitsAPIServer || (node.OwnCordon && o.Deleting && o.Record == nil && o.ServingProblem() == "" && cannotTakeOver)
 	})
 }
 
