@@ -172,6 +172,15 @@ const (
 	ConfigUnknown        ConfigState = "Unknown"
 )
 
+// A ConfigOrigin describes the sources of a running configuration.
+type ConfigOrigin string
+
+// The origins of a running configuration. An empty value means unknown.
+const (
+	OriginPublic ConfigOrigin = "Public"
+	OriginSecret ConfigOrigin = "Secret"
+)
+
 // MachineConfigObservation is the observed state of a machine configuration.
 type MachineConfigObservation struct {
 	// State compares the machine to the desired configuration.
@@ -231,6 +240,10 @@ type MachineConfigObservation struct {
 	// Diff is the difference between the running and the desired configuration. Secrets are redacted.
 	// +optional
 	Diff string `json:"diff,omitempty"`
+	// Origin is Secret if the running configuration may have values from a Secret, and Public if it has none. Unless it is Public, the diff
+	// hides the previous values.
+	// +optional
+	Origin ConfigOrigin `json:"origin,omitempty"`
 	// Contract is the Talos version that the running configuration was generated for. It is set only until the provider has recorded the
 	// Talos version that the cluster was created with.
 	// +optional

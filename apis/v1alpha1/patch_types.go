@@ -1,6 +1,11 @@
 package v1alpha1
 
-import xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+import (
+	"maps"
+	"slices"
+
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+)
 
 // PatchScope selects the machines of a cluster that a patch applies to.
 // +kubebuilder:validation:MaxLength=253
@@ -36,7 +41,7 @@ type ClusterConfigPatch struct {
 // +kubebuilder:validation:XValidation:rule="(has(self.inline) ? 1 : 0) + (has(self.configMapKeyRef) ? 1 : 0) + (has(self.secretKeyRef) ? 1 : 0) == 1",message="exactly one of inline, configMapKeyRef and secretKeyRef must be set"
 // +kubebuilder:validation:XValidation:rule="!has(self.inline) || (self.inline.size() > 0 && self.inline.size() <= 262144)",message="inline must be a patch of 1 to 262144 characters"
 type ConfigPatch struct {
-	// Inline is the text of the patch, at most 256 KiB. Use secretKeyRef for a patch that contains keys or tokens.
+	// Inline is the text of the patch, at most 256 KiB. Use secretVars or secretKeyRef for keys and tokens.
 	// +optional
 	Inline string `json:"inline,omitempty"`
 
@@ -54,6 +59,27 @@ type ConfigPatch struct {
 	// hardwareAddress, role and zone of the machine. An unknown variable is an error. Write $${ for a literal ${. Default: false.
 	// +optional
 	Substitute bool `json:"substitute,omitempty"`
+
+	// SecretVars defines variables of this patch whose values are in Secrets in the same namespace, and implies substitute. Such a value is
+	// always a string, and is never shown. It takes precedence over vars. At most 16 entries.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=16
+	SecretVars map[string]xpv2.LocalSecretKeySelector `json:"secretVars,omitempty"`
+}
+
+// Substitutes reports whether the variables in the patch are replaced.
+func (p ConfigPatch) Substitutes() bool { return p.Substitute || len(p.SecretVars) > 0 }
+
+// SecretKeys returns the Secret keys that the patch needs.
+func (p ConfigPatch) SecretKeys() []xpv2.LocalSecretKeySelector {
+	var all []xpv2.LocalSecretKeySelector
+	if p.SecretKeyRef != nil {
+		all = append(all, *p.SecretKeyRef)
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.SecretVars)) {
+		all = append(all, p.SecretVars[name])
+	}
+	return all
 }
 
 // A ConfigMapKeySelector selects a key of a ConfigMap in the same namespace.

@@ -1,5 +1,7 @@
-# An optional, read-only web UI for all clusters. It has no authentication. Put an authenticating proxy in front of it, such as oauth2-proxy or
-# Authelia, and block all other access to its port.
+# An optional, read-only web UI for all clusters. Put an authenticating proxy in front of it, such as oauth2-proxy or Authelia. The UI
+# accepts only requests that have the content of this Secret in the header X-Ichor-Proxy-Secret, so let the proxy add it:
+#
+#   kubectl create secret generic ichor-ui-proxy --namespace=ichor-ui --from-literal=secret="$(openssl rand -hex 32)"
 #
 # Every authenticated user sees the status and events of all clusters, but no Secrets. To show one namespace, bind the ClusterRole with a
 # RoleBinding there, and replace --all-namespaces with --namespace=<namespace>.
@@ -75,6 +77,9 @@ spec:
             - --listen=:8080
             # The Host header that the proxy forwards, including any non-default port. Other hosts are refused.
             - --behind-proxy=clusters.example.org
+            - --proxy-secret-file=/proxy/secret
+          volumeMounts:
+            - {name: proxy, mountPath: /proxy, readOnly: true}
           ports:
             - {name: http, containerPort: 8080}
           readinessProbe:
@@ -86,6 +91,9 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+      volumes:
+        - name: proxy
+          secret: {secretName: ichor-ui-proxy}
 ---
 apiVersion: v1
 kind: Service
@@ -97,7 +105,7 @@ spec:
   ports:
     - {name: http, port: 80, targetPort: http}
 ---
-# The UI has no authentication, so only the proxy may reach its port.
+# Further protection, if the CNI enforces policies. The default Flannel of Talos does not.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -17,6 +17,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // A Configurer applies a machine configuration. *talos.Client implements it.
@@ -32,6 +33,8 @@ type Change struct {
 
 	// Config is the desired configuration.
 	Config []byte
+	// Screen hides the values from Secrets that Talos quotes when it rejects a configuration.
+	Screen machineconfig.Screen
 	// Before is the configuration on the machine's disk. It is restored if the machine runs a try that no longer matches the spec.
 	Before []byte
 	// Runs is the configuration that the machine ran at the time of the comparison.

@@ -10,6 +10,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // An Install is the first configuration of a machine in maintenance mode.
@@ -17,6 +18,8 @@ type Install struct {
 	// UUID is the SMBIOS UUID that the machine must report, because the configuration contains the keys of the cluster.
 	UUID   string
 	Config []byte
+	// Screen hides the values from Secrets that Talos quotes when it rejects Config.
+	Screen machineconfig.Screen
 	// OutdatedNode names the Node of a former member that needs an upgrade, or is empty. A kubelet taints only a Node that it creates.
 	OutdatedNode string
 }
@@ -37,7 +40,8 @@ func (a *Actor) FirstConfig(ctx context.Context, mg *v1alpha1.TalosMachine, c Cl
 	m := c.MaintenanceSession(mg.MaintenanceAddress(), mg.Spec.ForProvider.MaintenanceFingerprint)
 	defer m.Close()
 	// Auto is the only mode that the maintenance API of every supported Talos version accepts.
-	return applyConfig(ctx, Target{Name: mg.GetName(), UUID: in.UUID, HardwareAddress: mg.PinnedHardwareAddress()}, m, in.Config, talos.Auto)
+	t := Target{Name: mg.GetName(), UUID: in.UUID, HardwareAddress: mg.PinnedHardwareAddress()}
+	return in.Screen.HideError(applyConfig(ctx, t, m, in.Config, talos.Auto))
 }
 
 // reinstall runs FirstConfig under the lock, for a former member of the cluster.

@@ -87,6 +87,11 @@ func (c *Connector) ForRemoval(ctx context.Context, cluster *v1alpha1.TalosClust
 	return c.open(ctx, cluster, true)
 }
 
+// Maintenance returns a Talos API client for a machine in maintenance mode, which needs no cluster.
+func (c *Connector) Maintenance(address, fingerprint string) *talos.Client {
+	return c.pool.Maintenance(address, fingerprint)
+}
+
 // An accessKey groups the callers that request the same version of a cluster in the same mode.
 type accessKey struct {
 	cluster types.NamespacedName

@@ -21,6 +21,8 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/ichorctl/preview"
+	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/validation"
 )
 
 // errDiffers ends a diff that has printed differences and was run with --exit-code.
@@ -157,6 +159,7 @@ func (c *Call) computeDiffs(ctx context.Context, files, against, only []string) 
 		if existing, err = c.readAffectedClusters(ctx, after, only); err != nil {
 			return nil, err
 		}
+		after.StoredSecrets = func(namespace string) validation.SecretLookup { return survey.Secrets(ctx, c.kube, namespace) }
 	}
 	return compareClusters(ctx, after, existing, only)
 }

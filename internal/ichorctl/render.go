@@ -161,7 +161,7 @@ func (c *Call) loadOneCluster(ctx context.Context, f renderFlags, only []string)
 	if err != nil {
 		return nil, types.NamespacedName{}, err
 	}
-	files := &preview.Files{Namespace: ns, KeepsSecrets: f.secrets != ""}
+	files := &preview.Files{Namespace: ns}
 	if err := c.loadManifests(ctx, files, f.files); err != nil {
 		return nil, types.NamespacedName{}, err
 	}

@@ -2,11 +2,13 @@ package spec
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -22,13 +24,40 @@ type Patch struct {
 	Name string
 	// Shared is true if the patch comes from the TalosCluster and also applies to other machines.
 	Shared bool
-	// Vars holds the variables of the machine if the patch sets substitute, and is nil otherwise.
+	// Vars holds the variables of the machine if the patch substitutes them, and is nil otherwise.
 	Vars map[string]string
 }
 
-// Load returns the patch for rendering, with the text from its source.
+// Load returns the patch for rendering, with the text from its source. Its secretVars are placeholders that name their sources.
 func (p Patch) Load(data []byte) machineconfig.Patch {
-	return machineconfig.Patch{Name: p.Name, Data: data, Vars: p.Vars}
+	loaded, _ := p.LoadSecrets(data, func(ref xpv2.LocalSecretKeySelector) ([]byte, error) {
+		return fmt.Appendf(nil, "(from Secret %s/%s)", ref.Name, ref.Key), nil
+	})
+	return loaded
+}
+
+// LoadSecrets is like Load, but reads the values of secretVars.
+func (p Patch) LoadSecrets(data []byte, read func(xpv2.LocalSecretKeySelector) ([]byte, error)) (machineconfig.Patch, error) {
+	loaded := machineconfig.Patch{Name: p.Name, Data: data, Vars: p.Vars, IsSecret: p.SecretKeyRef != nil, SecretVars: map[string][]byte{}}
+	for _, name := range slices.Sorted(maps.Keys(p.SecretVars)) {
+		value, err := read(p.SecretVars[name])
+		if err != nil {
+			return loaded, err
+		}
+		loaded.SecretVars[name] = value
+	}
+	return loaded, nil
+}
+
+// SecretKey returns the data of a key of a Secret, which may come from a manifest.
+func SecretKey(s *corev1.Secret, key string) ([]byte, error) {
+	if text, ok := s.StringData[key]; ok {
+		return []byte(text), nil
+	}
+	if data, ok := s.Data[key]; ok {
+		return data, nil
+	}
+	return nil, fmt.Errorf("key %q does not exist in Secret %q", key, s.GetName())
 }
 
 // Patches returns the patches of a machine in the order in which they apply: first the cluster's patches, then the machine's.
@@ -47,7 +76,7 @@ func Patches(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) []Patch {
 		all = append(all, Patch{Name: fmt.Sprintf("spec.forProvider.configPatches[%d]", i), ConfigPatch: p})
 	}
 	for i := range all {
-		if all[i].Substitute {
+		if all[i].Substitutes() {
 			all[i].Vars = variables(c, m)
 		}
 	}
@@ -85,6 +114,22 @@ func CheckVars(vars map[string]string) error {
 		}
 		if err := machineconfig.CheckVariable(name, vars[name]); err != nil {
 			return &machineconfig.FieldError{Field: "vars", Value: name, Problem: err.Error()}
+		}
+	}
+	return nil
+}
+
+// CheckSecretVars returns a *machineconfig.PatchError for the first of the secretVars that is invalid.
+func (p Patch) CheckSecretVars() error {
+	for _, name := range slices.Sorted(maps.Keys(p.SecretVars)) {
+		problem := ""
+		if fe, ok := errors.AsType[*machineconfig.FieldError](CheckVars(map[string]string{name: ""})); ok {
+			problem = fe.Problem
+		} else if ref := p.SecretVars[name]; ref.Name == "" || ref.Key == "" {
+			problem = "it needs the name and the key of a Secret"
+		}
+		if problem != "" {
+			return &machineconfig.PatchError{Name: p.Name, Problem: fmt.Sprintf("secretVars[%q] is invalid: %s", name, problem), Malformed: true}
 		}
 	}
 	return nil

@@ -14,7 +14,9 @@ import (
 
 // New returns a Surveyor that connects to clusters through c. The reader must be uncached; see NewWith.
 func New(reader client.Reader, c *connect.Connector, clk clock.PassiveClock) *Surveyor {
-	return NewWith(reader, opener{c}, clk)
+	s := NewWith(reader, opener{c}, clk)
+	s.Maintenance = func(address, fingerprint string) Machine { return c.Maintenance(address, fingerprint) }
+	return s
 }
 
 // Machine reads the identity and the state of one machine. See Observe.

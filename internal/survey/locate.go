@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -96,4 +98,23 @@ func identifyAt(ctx context.Context, a Access, address string, l locator) (locat
 		return located{}, err
 	}
 	return located{mode: facts.Maintenance, uuid: uuid, status: st, talosAPI: talosAPI}, nil
+}
+
+// blankBudget limits the time for a machine whose cluster is not available.
+const blankBudget = 5 * time.Second
+
+// IdentifyBlank returns the UUID and the hardware addresses of a machine in maintenance mode, without the PKI of a cluster.
+func (s *Surveyor) IdentifyBlank(ctx context.Context, m *v1alpha1.TalosMachine) (uuid string, hardware []string, ok bool) {
+	if s.Maintenance == nil {
+		return "", nil, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, blankBudget)
+	defer cancel()
+	api := s.Maintenance(m.MaintenanceAddress(), pinnedFingerprint(m))
+	uuid, err := talos.Pin{}.Identify(ctx, api)
+	if err != nil {
+		return "", nil, false
+	}
+	hardware, err = api.HardwareAddresses(ctx)
+	return v1alpha1.PlainUUID(uuid), hardware, err == nil
 }

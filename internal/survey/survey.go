@@ -118,6 +118,8 @@ type Reader interface {
 type Surveyor struct {
 	// Settle is DaemonSetReader.Settle. It must be set before the first survey.
 	Settle time.Duration
+	// Maintenance connects to a machine without a cluster. If it is nil, the identity of such a machine stays unknown.
+	Maintenance func(address, fingerprint string) Machine
 
 	reader client.Reader
 	open   Opener

@@ -48,7 +48,7 @@ func (j *Validator) render(ctx context.Context, c *v1alpha1.TalosCluster, m *v1a
 // renderSample is like render for a machine with a sample address. A patch can require either address family, as in ${address}/64.
 func (j *Validator) renderSample(ctx context.Context, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, definer string) renderResult {
 	v := j.render(ctx, c, m, definer)
-	if v.err == nil || !slices.ContainsFunc(spec.Patches(c, m), func(p spec.Patch) bool { return p.Substitute }) {
+	if v.err == nil || !slices.ContainsFunc(spec.Patches(c, m), func(p spec.Patch) bool { return p.Substitutes() }) {
 		return v
 	}
 	m = m.DeepCopy()
@@ -94,6 +94,9 @@ func (j *Validator) renderAs(
 	// Match the running machines: a cluster keeps its initial configuration form, and older Talos versions do not support newer forms.
 	in.Bundle, in.ContractVersion = bundle.WithHistory(beganWith), compat.Oldest(c.Status.AtProvider.Versions.Talos)
 	for _, p := range spec.Patches(c, m) {
+		if v.err = p.CheckSecretVars(); v.err != nil {
+			return v
+		}
 		if data, ok := j.configMaps.Text(ctx, m.GetNamespace(), p.ConfigPatch); ok {
 			in.Patches = append(in.Patches, p.Load(data))
 		} else {
@@ -112,7 +115,11 @@ func (j *Validator) renderAs(
 		in.Patches, v.notes = withoutUndefined(in.Patches, definer)
 	}
 	var config *machineconfig.Config
-	if config, v.err = machineconfig.Build(in); v.err == nil {
+	var doubt string
+	if config, doubt, v.err = machineconfig.BuildSample(&in); doubt != "" {
+		v.notes = append(v.notes, "the patches with secretVars were not validated, because Talos rejects them with placeholders: "+doubt)
+	}
+	if v.err == nil {
 		v.machine, v.err = spec.Describe(c, m, in, config)
 		v.usesAddress, v.err = spec.UsesAddress(in.Patches), cmp.Or(v.err, checkInstallImage(in, config, spec.Installer(c, m, "")))
 	}

@@ -31,6 +31,9 @@ func (v *machineValidator) validateConfig(ctx context.Context, before, m *v1alph
 	if warning != "" {
 		all = append(all, warning)
 	}
+	if !isComposed(m) {
+		all = append(all, validation.SecretWarnings(survey.Secrets(ctx, v.reader, m.GetNamespace()), m.Spec.ForProvider.ConfigPatches)...)
+	}
 	if err != nil || c == nil || isComposed(m) {
 		return all, err
 	}

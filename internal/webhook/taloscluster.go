@@ -37,6 +37,8 @@ func (v *clusterValidator) validate(ctx context.Context, before, c *v1alpha1.Tal
 	if err != nil || isComposed(c) || (before != nil && equality.Semantic.DeepEqual(before.Spec.ForProvider, c.Spec.ForProvider)) {
 		return warnings, err
 	}
+	patches := validation.ClusterPatches(c.Spec.ForProvider.ConfigPatches)
+	warnings = append(warnings, validation.SecretWarnings(survey.Secrets(ctx, v.reader, c.GetNamespace()), patches)...)
 	machines := survey.SmallCluster(ctx, v.reader, client.ObjectKeyFromObject(c))
 	report := v.configs.Review(ctx, validation.State{Cluster: before, Machines: machines}, validation.State{Cluster: c, Machines: machines})
 	return append(warnings, report.Warnings()...), report.Err()

@@ -17,6 +17,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 	"github.com/maesh/provider-ichor/internal/validation"
 )
@@ -80,6 +81,7 @@ func (v *topologyValidator) validate(ctx context.Context, r admission.Request) a
 	}
 	warnings = append(warnings, topologyReplacements(before, now, classes)...)
 	warnings = append(warnings, v.removalWarnings(ctx, before, now)...)
+	warnings = append(warnings, validation.SecretWarnings(survey.Secrets(ctx, v.reader, now.GetNamespace()), validation.TopologyPatches(now.Spec))...)
 	stored := before
 	if stored == nil && c != nil { // The topology is created again for its cluster, whose machines may already have these settings.
 		stored = now

@@ -141,8 +141,7 @@ spec:
                           type: object
                         inline:
                           description: Inline is the text of the patch, at most 256
-                            KiB. Use secretKeyRef for a patch that contains keys or
-                            tokens.
+                            KiB. Use secretVars or secretKeyRef for keys and tokens.
                           type: string
                         scope:
                           default: All
@@ -166,6 +165,26 @@ spec:
                           required:
                           - key
                           - name
+                          type: object
+                        secretVars:
+                          additionalProperties:
+                            description: |-
+                              A LocalSecretKeySelector is a reference to a secret key
+                              in the same namespace with the referencing object.
+                            properties:
+                              key:
+                                type: string
+                              name:
+                                description: Name of the secret.
+                                type: string
+                            required:
+                            - key
+                            - name
+                            type: object
+                          description: |-
+                            SecretVars defines variables of this patch whose values are in Secrets in the same namespace, and implies substitute. Such a value is
+                            always a string, and is never shown. It takes precedence over vars. At most 16 entries.
+                          maxProperties: 16
                           type: object
                         substitute:
                           description: |-

@@ -1,6 +1,7 @@
 package talosmachine
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -28,6 +29,7 @@ func (e *external) setDriftStatus(mg *v1alpha1.TalosMachine) {
 	if mg.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
 		c.PatchVersions = string(e.observed.drift.Config.PatchVersions)
 	}
+	c.Origin = cmp.Or(e.observed.drift.Origin, c.Origin)
 	if contract, known := e.observed.drift.Contract.Get(); known {
 		c.Contract = contract
 	}

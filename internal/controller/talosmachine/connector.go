@@ -37,8 +37,20 @@ func (c *connector) Connect(ctx context.Context, mg *v1alpha1.TalosMachine) (man
 	e, err := c.open(ctx, mg)
 	if err != nil || e.clients == nil {
 		mg.Status.AtProvider.NodeNotReadySince = nil // The state of the Node is unknown.
+		c.recordIdentity(ctx, mg)
 	}
 	return e, err
+}
+
+// recordIdentity saves the identity of an approved machine whose cluster is not available. Without it, another TalosMachine could take
+// the machine by another name for its address.
+func (c *connector) recordIdentity(ctx context.Context, mg *v1alpha1.TalosMachine) {
+	if !mg.Spec.ForProvider.Approved || meta.WasDeleted(mg) || meta.GetExternalName(mg) != "" {
+		return
+	}
+	if uuid, addresses, ok := c.survey.IdentifyBlank(ctx, mg); ok {
+		mg.Status.AtProvider.UUID, mg.Status.AtProvider.HardwareAddresses = uuid, addresses
+	}
 }
 
 func (c *connector) open(ctx context.Context, mg *v1alpha1.TalosMachine) (*external, error) {

@@ -98,7 +98,7 @@ func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine, s
 	if err := e.registerSchematic(ctx, mg, subject.JoinVersion()); err != nil {
 		return act.Install{}, err
 	}
-	config, err := subject.FirstConfig(ctx)
+	config, screen, err := subject.FirstConfig(ctx)
 	if errors.As(err, new(drift.RefusedError)) {
 		err = &conditionError{error: err, config: reasons.ConfigRejected}
 	}
@@ -108,7 +108,7 @@ func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine, s
 	if mg.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
 		err = e.checkEtcdUpgrade(ctx, mg, surveyed, subject.NewMember(config))
 	}
-	return act.Install{UUID: cmp.Or(mg.PinnedUUID(), strings.ToLower(e.observed.Live.UUID)), Config: config.Bytes}, err
+	return act.Install{UUID: cmp.Or(mg.PinnedUUID(), strings.ToLower(e.observed.Live.UUID)), Config: config.Bytes, Screen: screen}, err
 }
 
 func (e *external) checkEtcdUpgrade(ctx context.Context, mg *v1alpha1.TalosMachine, f facts.Cluster, m upgrade.NewMember) error {

@@ -34,7 +34,7 @@ import (
 type parts struct {
 	kube    client.Client
 	reader  client.Reader // uncached
-	survey  survey.Reader
+	survey  *survey.Surveyor
 	cache   survey.CacheReader
 	drift   *drift.Detector
 	locks   *disruption.Locker

@@ -154,3 +154,26 @@ func TestPinnedBeforeConfigured(t *testing.T) {
 		t.Errorf("the object says %q, want %q; sent: %q", got, x.UUID, b.sent())
 	}
 }
+
+// TestMachineWithoutClusterKeepsItsIdentity declares one machine in two namespaces under two addresses. The first cluster does not exist.
+func TestMachineWithoutClusterKeepsItsIdentity(t *testing.T) {
+	const uuid = "00000000-0000-4000-8000-00000000feed"
+	b := newConfigured(t, four[:1], []string{"w-1", "w-2"})
+	b.blank("w-1", uuid)
+	b.blank("w-2", uuid)
+	first := b.get("w-1")
+	b.change("w-1", func(m *v1alpha1.TalosMachine) { m.Finalizers = nil })
+	b.must(b.mgmt.Delete(t.Context(), first))
+	first.ObjectMeta = metav1.ObjectMeta{Namespace: "other", Name: "first", UID: "first"}
+	b.must(b.mgmt.Create(t.Context(), first))
+	for range 3 {
+		_, _ = b.reconciler.Reconcile(t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: "other", Name: "first"}})
+	}
+	for range 4 {
+		b.pass("w-2")
+	}
+	if got := b.configured(); len(got) > 0 {
+		t.Errorf("configured %q, which another namespace has approved", got)
+	}
+	b.wantMessage("w-2", v1alpha1.TypeReachable, reasons.DuplicateUUID, "other/first")
+}

@@ -9,12 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
+	"github.com/crossplane/crossplane-runtime/v2/pkg/logging"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource/fake"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	"github.com/go-logr/logr/funcr"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -87,6 +88,8 @@ type bench struct {
 	behind  bool
 	// life is what the UIDs of machines begin with: another word once they were restored from a backup.
 	life string
+	// output has the events and the log of all processes.
+	output transcript
 
 	process
 	// twin, if there is one, is a second process that passes over a machine after each pass of the first.
@@ -305,6 +308,7 @@ func (b *bench) newProcess() process {
 	}
 	p.survey = survey.NewWith(b.mgmt, b.Access(), b.clock)
 	p.survey.Cache().UseReader(cached)
+	p.survey.Maintenance = b.Access().Maintenance
 	hints := requeue.NewHints(0)
 	locks := disruption.NewLocker(clusterlock.New(cached, b.mgmt, b.clock, clusterlock.WithHolderGone(b.holderGone)), b.mgmt)
 	actor := act.New(cached, b.clock, p.background)
@@ -315,7 +319,7 @@ func (b *bench) newProcess() process {
 			runner:  disruption.NewRunner(locks, p.survey, p.survey.Cache(), actor),
 			actor:   actor,
 			hints:   hints,
-			marker:  &marker{record: event.NewNopRecorder(), clock: b.clock},
+			marker:  &marker{record: &b.output, clock: b.clock},
 			watches: watch.New(nil, noIndexer{}, b.clock, idle.New(b.clock, time.Minute)),
 			drift:   &drift.Detector{Clock: b.clock, Settle: 2 * pass, TryFor: tryIntervals * pass},
 		},
@@ -327,7 +331,8 @@ func (b *bench) newProcess() process {
 	p.final = &finalizer{parts: p.conn.parts, api: resource.NewAPIFinalizer(cached, v1alpha1.FinalizerMachine), connector: p.conn}
 	mgr := &fake.Manager{Client: cached, Scheme: b.mgmt.Scheme()}
 	o := wiring.Options{Options: kit.Controllers(poll)}
-	options := append(reconcilerOptions(mgr, o, "machines", p.conn, event.NewNopRecorder()),
+	o.Logger = logging.NewLogrLogger(funcr.New(func(_, line string) { b.output.add(line) }, funcr.Options{Verbosity: 1}))
+	options := append(reconcilerOptions(mgr, o, "machines", p.conn, &b.output),
 		managed.WithCreationGracePeriod(0)) // It goes by the real clock.
 	p.reconciler = requeue.Wrap(managed.NewReconciler(mgr, resource.ManagedKind(v1alpha1.TalosMachineGroupVersionKind), options...), hints)
 	return p

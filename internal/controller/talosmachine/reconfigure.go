@@ -24,7 +24,7 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 	running, _ := e.observed.Config.Get()
 	w.MaxConcurrent = e.observed.maxConcurrent
 	w.Change = act.Change{
-		Before: e.observed.drift.Previous, Runs: running.Active, TryFor: e.drift.TryFor,
+		Before: e.observed.drift.Previous, Runs: running.Active, TryFor: e.drift.TryFor, Screen: e.observed.drift.Screen,
 		Keys: e.observed.drift.Keys, ChangedKeys: c.ChangedKeys(),
 		Record: v1alpha1.ChangeRecord{
 			Change: c.ID(), Retry: mg.GetAnnotations()[v1alpha1.AnnotationRetry], Kubernetes: e.observed.drift.Kubernetes,

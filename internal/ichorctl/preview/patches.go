@@ -14,6 +14,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/spec"
+	"github.com/maesh/provider-ichor/internal/validation"
 )
 
 // ConfigMaps holds the available ConfigMaps of one namespace by name.
@@ -70,19 +71,22 @@ func (f *Files) ConfigMapNames(key types.NamespacedName, before ClusterObjects) 
 	return slices.Compact(names)
 }
 
-// configMapRefs returns the ConfigMap keys that the cluster and its machines refer to.
-func (d *ClusterObjects) configMapRefs() []v1alpha1.ConfigMapKeySelector {
+// patches returns the patches of the cluster and its machines.
+func (d *ClusterObjects) patches() []v1alpha1.ConfigPatch {
 	var patches []v1alpha1.ConfigPatch
 	if d.Cluster != nil {
-		for _, p := range d.Cluster.Spec.ForProvider.ConfigPatches {
-			patches = append(patches, p.ConfigPatch)
-		}
+		patches = validation.ClusterPatches(d.Cluster.Spec.ForProvider.ConfigPatches)
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.Machines)) {
 		patches = append(patches, d.Machines[name].Spec.ForProvider.ConfigPatches...)
 	}
+	return patches
+}
+
+// configMapRefs returns the ConfigMap keys that the cluster and its machines refer to.
+func (d *ClusterObjects) configMapRefs() []v1alpha1.ConfigMapKeySelector {
 	var refs []v1alpha1.ConfigMapKeySelector
-	for _, p := range patches {
+	for _, p := range d.patches() {
 		if p.ConfigMapKeyRef != nil {
 			refs = append(refs, *p.ConfigMapKeyRef)
 		}

@@ -128,7 +128,7 @@ func (f *Files) Compare(ctx context.Context, key types.NamespacedName, before Cl
 	if d.Warnings = report.Warnings(); err != nil {
 		return d, err
 	}
-	d.Warnings = append(d.Warnings, removalWarnings(before, after)...)
+	d.Warnings = slices.Concat(d.Warnings, removalWarnings(before, after), f.secretWarnings(key.Namespace, after))
 	if d.IsNew, d.IsDeleted = before.Cluster == nil && after.Cluster != nil, before.Cluster != nil && after.Cluster == nil; d.IsDeleted {
 		d.Notes = append(
 			d.Notes,
@@ -340,7 +340,16 @@ func render(s source) (*machineconfig.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	config, err := s.renderWith(bundle, func(p spec.Patch) ([]byte, bool) { return s.configMaps.text(p.ConfigPatch) })
+	in := s.input(bundle)
+	for _, p := range spec.Patches(s.cluster, s.machine) {
+		if text, ok := s.configMaps.text(p.ConfigPatch); ok {
+			in.Patches = append(in.Patches, p.Load(text))
+		}
+	}
+	config, doubt, err := machineconfig.BuildSample(&in)
+	if doubt != "" {
+		return nil, errUnread
+	}
 	pe, isPatch := errors.AsType[*machineconfig.PatchError](err)
 	fe, isField := errors.AsType[*machineconfig.FieldError](err)
 	if mayDepend := (isPatch && !pe.Malformed && !pe.Protected) || (isField && fe.Incomplete); mayDepend && len(s.unreadPatches()) > 0 {
@@ -349,19 +358,14 @@ func render(s source) (*machineconfig.Config, error) {
 	return config, err
 }
 
-// renderWith renders the configuration of a machine with the patches for which read returns a text.
-func (s source) renderWith(bundle *pki.Bundle, read func(spec.Patch) ([]byte, bool)) (*machineconfig.Config, error) {
+// input returns the input of a machine without its patches.
+func (s source) input(bundle *pki.Bundle) machineconfig.Input {
 	c, m := s.cluster.DeepCopy(), s.machine
 	delete(c.Annotations, v1alpha1.AnnotationKubelets) // Kubelets are upgraded later. Show their final version.
 	in := spec.Input(c, m, "")
 	in.Bundle = bundle.WithHistory(cmp.Or(spec.ContractVersion(c), bundle.Contract()), bundle.Endpoints()...)
 	in.ContractVersion = compat.Oldest(c.Status.AtProvider.Versions.Talos)
-	for _, p := range spec.Patches(c, m) {
-		if text, ok := read(p); ok {
-			in.Patches = append(in.Patches, p.Load(text))
-		}
-	}
-	return machineconfig.Build(in)
+	return in
 }
 
 // errUnread reports that a configuration is invalid without the patches that cannot be read. It may be valid with them.

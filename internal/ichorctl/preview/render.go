@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -15,6 +16,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/talos/pki"
+	"github.com/maesh/provider-ichor/internal/validation"
 )
 
 // A Rendering holds the configurations of one cluster.
@@ -34,12 +36,28 @@ type Config struct {
 	Data []byte
 }
 
-// addSecret ignores an invalid Secret, such as an encrypted one. A patch that refers to it is then not available.
+// addSecret adds a Secret. Of an invalid or encrypted one, it records only that it exists.
 func (f *Files) addSecret(u *unstructured.Unstructured) {
-	s := &corev1.Secret{}
-	if f.KeepsSecrets && u.Object["sops"] == nil && runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, s) == nil {
-		f.secrets[types.NamespacedName{Namespace: cmp.Or(s.Namespace, f.Namespace), Name: s.Name}] = s
+	key, s := types.NamespacedName{Namespace: cmp.Or(u.GetNamespace(), f.Namespace), Name: u.GetName()}, &corev1.Secret{}
+	if u.Object["sops"] != nil || runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, s) != nil {
+		s = nil
 	}
+	f.secrets[key] = s
+}
+
+// secretWarnings warns about the Secrets and keys that the patches need, and that neither the files nor the management cluster have.
+func (f *Files) secretWarnings(namespace string, d ClusterObjects) []string {
+	lookup := func(name string) (*corev1.Secret, bool) {
+		s, isInFiles := f.secrets[types.NamespacedName{Namespace: namespace, Name: name}]
+		if isInFiles || f.StoredSecrets == nil {
+			return s, s != nil
+		}
+		return f.StoredSecrets(namespace)(name)
+	}
+	if d.topology != nil {
+		return validation.SecretWarnings(lookup, validation.TopologyPatches(d.topology.Spec))
+	}
+	return validation.SecretWarnings(lookup, d.patches())
 }
 
 // FormVersion returns the Talos version whose configuration form and keys a new cluster in the files has. It is empty without a cluster.
@@ -90,31 +108,38 @@ func (f *Files) renderMachine(s source, bundle *pki.Bundle) (data []byte, omitte
 		data, err = machineconfig.WithPlaceholders(sample, config.Bytes)
 		return data, append(secrets, configMaps...), err
 	}
-	config, err := s.renderWith(bundle, func(p spec.Patch) ([]byte, bool) {
-		text, ok := f.patchText(s, p)
-		if !ok {
-			omitted = append(omitted, p.Name)
+	in := s.input(bundle)
+	for _, p := range spec.Patches(s.cluster, s.machine) {
+		loaded, err := f.loadPatch(s, p)
+		if err != nil {
+			return nil, nil, fmt.Errorf("cannot read %s: %w. Add its ConfigMap or its unencrypted Secret to the files", p.Name, err)
 		}
-		return text, ok
-	})
-	if len(omitted) > 0 {
-		return nil, nil, fmt.Errorf("cannot read %s. Add its ConfigMap or its unencrypted Secret to the files", omitted[0])
+		in.Patches = append(in.Patches, loaded)
 	}
+	config, err := machineconfig.Build(in)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, in.Screen(machineconfig.PublicOrigin).HideError(err)
 	}
 	return config.Bytes, nil, nil
 }
 
-func (f *Files) patchText(s source, p spec.Patch) ([]byte, bool) {
-	ref := p.SecretKeyRef
-	if ref == nil {
-		return s.configMaps.text(p.ConfigPatch)
+// loadPatch reads a patch and its secretVars from the files.
+func (f *Files) loadPatch(s source, p spec.Patch) (_ machineconfig.Patch, err error) {
+	read := func(ref xpv2.LocalSecretKeySelector) ([]byte, error) {
+		secret := f.secrets[types.NamespacedName{Namespace: s.cluster.GetNamespace(), Name: ref.Name}]
+		if secret == nil {
+			return nil, fmt.Errorf("the Secret %q is missing", ref.Name)
+		}
+		return spec.SecretKey(secret, ref.Key)
 	}
-	secret := cmp.Or(f.secrets[types.NamespacedName{Namespace: s.cluster.GetNamespace(), Name: ref.Name}], &corev1.Secret{})
-	if text, ok := secret.StringData[ref.Key]; ok {
-		return []byte(text), true
+	text, ok := s.configMaps.text(p.ConfigPatch)
+	if p.SecretKeyRef != nil {
+		text, err = read(*p.SecretKeyRef)
+	} else if !ok {
+		err = fmt.Errorf("the ConfigMap %q is missing", p.ConfigMapKeyRef.Name)
 	}
-	data, ok := secret.Data[ref.Key]
-	return data, ok
+	if err != nil {
+		return machineconfig.Patch{}, err
+	}
+	return p.LoadSecrets(text, read)
 }

@@ -25,13 +25,15 @@ var securityHeaders = map[string]string{
 	"Cache-Control":                "no-store",
 }
 
-// withAccessChecks rejects requests with an unknown host, a foreign origin or no valid token.
+// withAccessChecks rejects requests that bypass the proxy, or have an unknown host, a foreign origin or no valid token.
 func (p Page) withAccessChecks(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for name, value := range securityHeaders {
 			w.Header().Set(name, value)
 		}
 		switch {
+		case !p.isFromProxy(r):
+			http.Error(w, "The request lacks the secret of the proxy. Open the public address of the UI.", http.StatusForbidden)
 		case !p.isAllowedHost(r.Host):
 			http.Error(w, "Unknown host name. Use the URL that ichorctl ui printed.", http.StatusMisdirectedRequest)
 		case !p.isSameOrigin(r):
@@ -42,6 +44,13 @@ func (p Page) withAccessChecks(next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 		}
 	})
+}
+
+// ProxyHeader is the header in which the proxy sends its secret.
+const ProxyHeader = "X-Ichor-Proxy-Secret"
+
+func (p Page) isFromProxy(r *http.Request) bool {
+	return p.ProxySecret == "" || subtle.ConstantTimeCompare([]byte(r.Header.Get(ProxyHeader)), []byte(p.ProxySecret)) == 1
 }
 
 func (p Page) isAllowedHost(host string) bool {

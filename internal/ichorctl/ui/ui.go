@@ -36,7 +36,9 @@ type Page struct {
 	Hosts []string
 	// Token is the access token. It is empty if a proxy authenticates the clients.
 	Token string
-	Clock clock.WithTicker
+	// ProxySecret identifies the proxy. It is empty if only the proxy can reach the port.
+	ProxySecret string
+	Clock       clock.WithTicker
 }
 
 // Serve serves the web UI until the context ends, and then returns nil.

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -102,6 +103,20 @@ func TestRequestsRequireAuthentication(t *testing.T) {
 				t.Errorf("%s\nGET %s: %d, want %d", tc.reason, tc.path, got.status, tc.want)
 			}
 		})
+	}
+}
+
+func TestOnlyTheProxyIsServed(t *testing.T) {
+	handler, err := Page{Hosts: []string{"example.org"}, ProxySecret: "secret", Clock: storyClock{}}.handler(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for given, want := range map[string]int{"secret": http.StatusOK, "": http.StatusForbidden, "secreu": http.StatusForbidden} {
+		r, w := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://example.org/", nil), httptest.NewRecorder()
+		r.Header.Set(ProxyHeader, given)
+		if handler.ServeHTTP(w, r); w.Code != want {
+			t.Errorf("got %d with the secret %q, want %d", w.Code, given, want)
+		}
 	}
 }
 

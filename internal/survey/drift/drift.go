@@ -82,6 +82,9 @@ type Result struct {
 	Keys string
 	// Diff is the redacted difference, if the configurations were compared.
 	Diff facts.Known[string]
+	// Origin describes the sources of the running configuration. Screen hides their values in errors from the machine.
+	Origin v1alpha1.ConfigOrigin
+	Screen machineconfig.Screen
 	// Deferred describes the differences that take effect later than they are applied.
 	Deferred string
 	// Contract is the Talos version that the running configuration was generated for. It is empty if the cluster has recorded its contract.
@@ -129,7 +132,9 @@ func (d *Detector) Detect(ctx context.Context, in Input) (Result, error) {
 	if c.result.AwaitsMemory = errors.Is(err, ErrNoMemory); c.result.AwaitsMemory {
 		c.result.Config.Active, err = facts.Unknown[bool](err.Error()), nil
 	}
-	if !in.Locked && configure.Verdict(c.result.Config) == configure.InSync {
+	isInSync := !in.Locked && configure.Verdict(c.result.Config) == configure.InSync
+	c.result.Origin, err = in.nextOrigin(isInSync && err == nil), c.result.Screen.HideError(err)
+	if isInSync {
 		r.free() // The rest of the reconcile processes no configuration.
 	}
 	return c.result, err
@@ -224,7 +229,11 @@ func (c *comparison) missingInput() string {
 
 func (c *comparison) runningInput(ctx context.Context) (machineconfig.Input, error) {
 	version, _ := c.Live.TalosVersion.Get()
-	return c.input(ctx, version, c.running)
+	in, err := c.input(ctx, version, c.running)
+	if err == nil {
+		c.result.Screen = c.screen(in)
+	}
+	return in, err
 }
 
 // findContract determines the Talos version that the running configuration was generated for. Nothing is rendered before the cluster has
@@ -264,6 +273,7 @@ func (c *comparison) compareActive(ctx context.Context) error {
 	if c.FailedPull != "" || c.hasFailedPull(in) || upgrade.WaitsForChange(c.result.Config.Last, c.record.Kubernetes, requested) {
 		in = c.withRunningKubernetes(in)
 	}
+	c.result.Screen = c.screen(in)
 	c.result.Kubernetes = upgrade.SentVersion(requested, in.KubernetesVersion)
 	digest, err := in.Digest()
 	if err != nil {
@@ -280,7 +290,7 @@ func (c *comparison) compareActive(ctx context.Context) error {
 			return err
 		}
 	}
-	active := machineconfig.Compare(desired, running)
+	active := c.result.Screen.Compare(desired, running)
 	if active.Equal {
 		c.matched.Store(c.Machine.GetUID(), match{
 			input: digest, image: image, notice: c.result.ImageNotice, isPatched: c.result.PatchesImage, warnings: c.result.Warnings,

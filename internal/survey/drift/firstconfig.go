@@ -12,28 +12,28 @@ import (
 
 // FirstConfig returns the configuration for a machine in maintenance mode, or an error if the machine must not receive it. Such a machine
 // validates a configuration against the Talos version that it runs, not against the version that it installs.
-func (s Subject) FirstConfig(ctx context.Context) (*machineconfig.Config, error) {
+func (s Subject) FirstConfig(ctx context.Context) (config *machineconfig.Config, screen machineconfig.Screen, err error) {
 	defer reservationOf(ctx).freeIfSmall()
 	medium, known := s.Live.TalosVersion.Get()
 	if !known {
-		return nil, fmt.Errorf("cannot configure %q: its Talos version is unknown: %s", s.Machine.GetName(), s.Live.TalosVersion.Why())
+		return nil, screen, fmt.Errorf("cannot configure %q: its Talos version is unknown: %s", s.Machine.GetName(), s.Live.TalosVersion.Why())
 	}
 	if err := s.installed().Check(); err != nil && s.isInstalled() {
-		return nil, RefusedError{err}
+		return nil, screen, RefusedError{err}
 	}
 	in, err := s.input(ctx, medium, nil)
 	if err != nil {
-		return nil, err
+		return nil, screen, err
 	}
-	config, err := s.render(in)
-	if err == nil {
+	screen = s.screen(in)
+	if config, err = s.render(in); err == nil {
 		err = upgrade.CheckMedium(medium, config.KubernetesVersions())
 	}
 	if err != nil {
-		return nil, s.explainRejection(ctx, err)
+		return nil, screen, screen.HideError(s.explainRejection(ctx, err))
 	}
 	_, err = s.review(in, config, nil)
-	return config, cmp.Or(err, s.checkFirstImage(in, config), s.checkStorage(config), s.checkLinks(config))
+	return config, screen, screen.HideError(cmp.Or(err, s.checkFirstImage(in, config), s.checkStorage(config), s.checkLinks(config)))
 }
 
 // NewMember describes the etcd member that a machine runs after its first configuration.

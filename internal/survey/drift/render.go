@@ -3,7 +3,9 @@ package drift
 import (
 	"context"
 	"fmt"
+	"slices"
 
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -47,6 +49,27 @@ type Subject struct {
 
 // A RefusedError means that a valid configuration does not fit the boot medium or the hardware of a machine.
 type RefusedError struct{ error }
+
+// origins converts the origin in the status of a machine.
+var origins = map[v1alpha1.ConfigOrigin]machineconfig.Origin{
+	v1alpha1.OriginPublic: machineconfig.PublicOrigin, v1alpha1.OriginSecret: machineconfig.SecretOrigin,
+}
+
+// screen hides the values from Secrets in every text about a configuration.
+func (s Subject) screen(in machineconfig.Input) machineconfig.Screen {
+	return in.Screen(origins[s.Machine.Status.AtProvider.Config.Origin])
+}
+
+// nextOrigin returns the origin of the running configuration. It is public only after the machine has dropped all values from Secrets.
+func (s Subject) nextOrigin(isInSync bool) v1alpha1.ConfigOrigin {
+	switch {
+	case slices.ContainsFunc(spec.Patches(s.Cluster, s.Machine), func(p spec.Patch) bool { return len(p.SecretKeys()) > 0 }):
+		return v1alpha1.OriginSecret
+	case isInSync:
+		return v1alpha1.OriginPublic
+	}
+	return s.Machine.Status.AtProvider.Config.Origin
+}
 
 func (s Subject) render(in machineconfig.Input) (*machineconfig.Config, error) {
 	config, err := machineconfig.Build(in)
@@ -100,29 +123,31 @@ func (s Subject) patches(ctx context.Context) ([]machineconfig.Patch, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cannot read %s: %w", p.Name, err)
 		}
-		all = append(all, p.Load(data))
+		loaded, err := p.LoadSecrets(data, func(ref xpv2.LocalSecretKeySelector) ([]byte, error) { return s.readSecret(ctx, ref) })
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the secretVars of %s: %w", p.Name, err)
+		}
+		all = append(all, loaded)
 	}
 	return all, nil
 }
 
-func (s Subject) readPatch(ctx context.Context, p v1alpha1.ConfigPatch) ([]byte, error) {
-	key := func(name string) types.NamespacedName {
-		return types.NamespacedName{Namespace: s.Machine.GetNamespace(), Name: name}
+func (s Subject) readSecret(ctx context.Context, ref xpv2.LocalSecretKeySelector) ([]byte, error) {
+	secret := &corev1.Secret{}
+	if err := s.Reader.Get(ctx, types.NamespacedName{Namespace: s.Machine.GetNamespace(), Name: ref.Name}, secret); err != nil {
+		return nil, fmt.Errorf("cannot get Secret %q: %w", ref.Name, err)
 	}
+	s.noteVersion("Secret", secret)
+	return spec.SecretKey(secret, ref.Key)
+}
+
+func (s Subject) readPatch(ctx context.Context, p v1alpha1.ConfigPatch) ([]byte, error) {
 	if ref := p.SecretKeyRef; ref != nil {
-		secret := &corev1.Secret{}
-		if err := s.Reader.Get(ctx, key(ref.Name), secret); err != nil {
-			return nil, fmt.Errorf("cannot get Secret %q: %w", ref.Name, err)
-		}
-		s.noteVersion("Secret", secret)
-		if data, ok := secret.Data[ref.Key]; ok {
-			return data, nil
-		}
-		return nil, fmt.Errorf("key %q does not exist in Secret %q", ref.Key, ref.Name)
+		return s.readSecret(ctx, *ref)
 	}
 	if ref := p.ConfigMapKeyRef; ref != nil {
 		cm := &corev1.ConfigMap{}
-		if err := s.Reader.Get(ctx, key(ref.Name), cm); err != nil {
+		if err := s.Reader.Get(ctx, types.NamespacedName{Namespace: s.Machine.GetNamespace(), Name: ref.Name}, cm); err != nil {
 			return nil, fmt.Errorf("cannot get ConfigMap %q: %w", ref.Name, err)
 		}
 		s.noteVersion("ConfigMap", cm)

@@ -37,8 +37,9 @@ func (s Subject) review(in machineconfig.Input, desired, running *machineconfig.
 			c.Previous = &previous
 		}
 	}
+	screen := s.screen(in)
 	for _, f := range rules.Check(c) {
-		switch {
+		switch f.Message = screen.Hide(f.Message); {
 		case f.Result == rules.Refused && (running != nil || !s.mayNeed(f.Rule)):
 			refusal = cmp.Or[error](refusal, RefusedError{errors.New(f.Rule + ": " + f.Message)})
 		case f.Result != rules.Blocked:

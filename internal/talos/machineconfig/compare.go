@@ -47,7 +47,10 @@ type Comparison struct {
 // Compare compares the desired configuration of a machine with the running one. It ignores comments and field order. It also ignores the
 // installer image, which matters only for an installation and is updated with the next change. A configuration that requires a newer
 // Talos version is still compared, but the diff hides all of its values.
-func Compare(desired, actual *Config) Comparison {
+func Compare(desired, actual *Config) Comparison { return Screen{}.Compare(desired, actual) }
+
+// Compare is like the function Compare, but also hides the values that are not public.
+func (s Screen) Compare(desired, actual *Config) Comparison {
 	if desired.digest == actual.digest {
 		return Comparison{Equal: true, NeedsReboot: No}
 	}
@@ -59,6 +62,7 @@ func Compare(desired, actual *Config) Comparison {
 	}
 	d := diff{
 		known:   known,
+		screen:  s,
 		secrets: secretsIn(doctree.Merge(want), doctree.Merge(have)),
 		digest:  sha256.New(),
 		effects: newEffects(have, want),
@@ -95,6 +99,7 @@ func (c Comparison) Name(b *pki.Bundle) string {
 // A diff accumulates the differences between two configurations.
 type diff struct {
 	known   bool
+	screen  Screen
 	secrets []string
 	lines   []string
 	bytes   int
@@ -106,7 +111,7 @@ type diff struct {
 
 func (d *diff) add(at doctree.Path, have, want any) {
 	d.count++
-	d.effects.add(at)
+	d.effects.add(at, d.screen)
 	fmt.Fprintf(d.digest, "%q %v %v\n", at, have, want) // fmt prints maps in key order, so the digest is deterministic.
 	if len(d.lines) >= maxDiffLines || d.count > maxDiffCandidates {
 		return
@@ -115,7 +120,7 @@ func (d *diff) add(at doctree.Path, have, want any) {
 	if d.bytes+len(line) > maxDiffBytes {
 		return
 	}
-	d.lines, d.fields = append(d.lines, line), append(d.fields, redactStrings(fieldName(at).String(), d.secrets))
+	d.lines, d.fields = append(d.lines, line), append(d.fields, redactStrings(fieldName(d.screen.path(at)).String(), d.secrets))
 	d.bytes += len(line) + 1
 }
 
@@ -128,9 +133,9 @@ func fieldName(at doctree.Path) doctree.Path {
 }
 
 func (d *diff) line(at doctree.Path, have, want any) string {
-	name := fieldName(at)
-	value := func(v any) string {
-		if !d.known {
+	name := fieldName(d.screen.path(at))
+	value := func(v any, isRunning bool) string {
+		if !d.known || !d.screen.shows(at, v, isRunning) {
 			return hidden
 		}
 		return formatValue(at, v)
@@ -138,11 +143,11 @@ func (d *diff) line(at doctree.Path, have, want any) string {
 	var s string
 	switch {
 	case have == nil:
-		s = fmt.Sprintf("+ %s: %s", name, value(want))
+		s = fmt.Sprintf("+ %s: %s", name, value(want, false))
 	case want == nil:
-		s = fmt.Sprintf("- %s: %s", name, value(have))
+		s = fmt.Sprintf("- %s: %s", name, value(have, true))
 	default:
-		s = fmt.Sprintf("~ %s: %s -> %s", name, value(have), value(want))
+		s = fmt.Sprintf("~ %s: %s -> %s", name, value(have, true), value(want, false))
 	}
 	return redactStrings(s, d.secrets)
 }

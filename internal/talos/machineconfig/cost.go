@@ -58,6 +58,9 @@ func (in *Input) Cost() Cost {
 		if p.Vars != nil {
 			m.size += m.variables * maxVariable
 		}
+		for _, value := range p.SecretVars {
+			m.size += min(m.variables*len(value), maxSubstituted)
+		}
 		patched = min((patched+costOf(m))<<min(m.copies, maxCopies), maxCost) // Each copy can double the configuration.
 	}
 	if c := in.Running; c != nil { // An encoded configuration has no aliases, and about one value per line.

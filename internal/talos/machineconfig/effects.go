@@ -154,7 +154,7 @@ func newEffects(have, want []doctree.Document) *effects {
 	return e
 }
 
-func (e *effects) add(at doctree.Path) {
+func (e *effects) add(at doctree.Path, s Screen) {
 	found, matched := effectOf(at)
 	switch {
 	case found.reboot == Yes:
@@ -171,7 +171,7 @@ func (e *effects) add(at doctree.Path) {
 		e.actsNow = true
 		return
 	}
-	e.deferred[strings.Join(matched, ".")+" "+found.deferred] = true
+	e.deferred[strings.Join(s.path(matched), ".")+" "+found.deferred] = true
 }
 
 // moduleParameters returns the parameters of each kernel module that has any. The kernel reads them only when it loads the module, and a

@@ -114,7 +114,13 @@ type Patch struct {
 	Data []byte
 	// Vars are substituted into the values of the patch. If it is nil, the patch is used as it is.
 	Vars map[string]string
+	// SecretVars are further variables, with the data of their Secret keys. They take precedence, and need a Vars that is not nil.
+	SecretVars map[string][]byte
+	// IsSecret is true if Data comes from a Secret.
+	IsSecret bool
 }
+
+func (p Patch) hasSecrets() bool { return p.IsSecret || len(p.SecretVars) > 0 }
 
 // A FieldError reports an invalid value in the spec.
 type FieldError struct {
@@ -146,6 +152,9 @@ type PatchError struct {
 	Protected bool
 	// Variable is the undefined variable that the patch uses, if that is the error.
 	Variable string
+
+	// isValue is true if a value has the wrong type or format.
+	isValue bool
 }
 
 func (e *PatchError) Error() string { return fmt.Sprintf("cannot use %s: %s", e.Name, e.Problem) }

@@ -119,11 +119,15 @@ func loadPatch(p Patch) (loadedPatch, error) {
 		if p.Data, err = substitute(p); err != nil {
 			return loadedPatch{}, err
 		}
-		p.Vars = nil
+		p.Vars, p.SecretVars = nil, nil
 		return loadPatch(p)
 	}
 	if l.patch, err = configpatcher.LoadPatch(p.Data); err != nil {
-		return malformed(cmp.Or(syntaxProblem(p.Data), describePatchError(err, p.Data)))
+		problem := syntaxProblem(p.Data)
+		return loadedPatch{}, &PatchError{
+			Name: p.Name, Problem: cmp.Or(problem, describePatchError(err, p.Data)), Malformed: true,
+			isValue: problem == "" && !strings.Contains(err.Error(), unknownKeys),
+		}
 	}
 	if merge, ok := l.patch.(configpatcher.StrategicMergePatch); ok {
 		if !canClone(merge.Documents()) {

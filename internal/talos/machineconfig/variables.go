@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -61,11 +62,13 @@ type substitution struct {
 	added int
 	// replaced holds the scalars that had a variable, because an alias can use such a scalar as a key.
 	replaced map[*yaml.Node]bool
+	// secret holds those of them that had a variable from a Secret.
+	secret map[*yaml.Node]bool
 }
 
 // substitute returns the text of a patch with its variables replaced.
 func substitute(p Patch) ([]byte, error) {
-	s := substitution{patch: p, replaced: map[*yaml.Node]bool{}}
+	s := substitution{patch: p, replaced: map[*yaml.Node]bool{}, secret: map[*yaml.Node]bool{}}
 	var documents [][]byte
 	for decoder := yaml.NewDecoder(bytes.NewReader(p.Data)); ; {
 		var document yaml.Node
@@ -104,6 +107,9 @@ func (s *substitution) replaceIn(n *yaml.Node) error {
 		if err := s.replaceIn(child); err != nil {
 			return err
 		}
+		if n.Kind == yaml.MappingNode && (s.secret[child] || s.secret[child.Alias]) && slices.Contains(identifierFields, n.Content[i-1].Value) {
+			return s.fail(fmt.Sprintf("line %d has a variable from a Secret in %s, which must be readable", child.Line, n.Content[i-1].Value))
+		}
 	}
 	return nil
 }
@@ -120,17 +126,17 @@ func normalizeStyle(n *yaml.Node) {
 
 func (s *substitution) replaceScalar(n *yaml.Node) error {
 	var failure *PatchError
-	isWhole := n.Style == 0 && reference.FindString(n.Value) == n.Value
+	isWhole := reference.FindString(n.Value) == n.Value
 	n.Value = reference.ReplaceAllStringFunc(n.Value, func(match string) (value string) {
 		if failure == nil {
-			value, failure = s.resolve(match, n.Line)
+			value, failure = s.resolve(match, n, isWhole)
 		}
 		return value
 	})
 	switch {
 	case failure != nil:
 		return failure
-	case isWhole && typedValue.MatchString(n.Value):
+	case isWhole && n.Style == 0 && !s.secret[n] && typedValue.MatchString(n.Value):
 		n.Tag = ""
 	default:
 		n.Tag, n.Style = "!!str", yaml.DoubleQuotedStyle
@@ -139,12 +145,19 @@ func (s *substitution) replaceScalar(n *yaml.Node) error {
 }
 
 // resolve returns the text for one match of reference.
-func (s *substitution) resolve(match string, line int) (string, *PatchError) {
+func (s *substitution) resolve(match string, n *yaml.Node, isWhole bool) (string, *PatchError) {
 	if match == "$${" {
 		return "${", nil
 	}
 	name, isComplete := strings.CutSuffix(strings.TrimPrefix(match, "${"), "}")
 	value, defined := s.patch.Vars[name]
+	line, invalid := n.Line, CheckVariable(name, value)
+	if data, isSecret := s.patch.SecretVars[name]; isSecret {
+		defined, s.secret[n] = true, true
+		if value, invalid = secretText(data); !isWhole && strings.Contains(value, "\n") {
+			invalid = fmt.Errorf("its value has several lines, so it must be the whole value on line %d", line)
+		}
+	}
 	s.added += len(value)
 	switch {
 	case !isComplete:
@@ -155,8 +168,8 @@ func (s *substitution) resolve(match string, line int) (string, *PatchError) {
 			err.Problem += ", and quote its name, which YAML otherwise reads as a boolean"
 		}
 		return "", err
-	case CheckVariable(name, value) != nil:
-		return "", s.fail(fmt.Sprintf("variable %q is invalid: %s", name, CheckVariable(name, value)))
+	case invalid != nil:
+		return "", s.fail(fmt.Sprintf("variable %q is invalid: %s", name, invalid))
 	case s.added > maxSubstituted:
 		return "", s.fail(fmt.Sprintf("its variables add more than %d KiB", maxSubstituted>>10))
 	}

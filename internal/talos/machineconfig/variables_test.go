@@ -196,3 +196,28 @@ func TestErrorsHideSubstitutedValues(t *testing.T) {
 		}
 	}
 }
+
+func TestSecretVariables(t *testing.T) {
+	for name, tc := range map[string]struct{ patch, value, want, problem string }{
+		"Number":       {patch: "a: ${x}", value: "123", want: `a: "123"`},
+		"Structure":    {patch: "a: ${x}", value: "b\nc: d\n---\n", want: `a: "b\nc: d\n---\n"`},
+		"FromEditor":   {patch: "a: u:${x}@h", value: "\ufeffp w\r\n", want: `a: "u:p w@h"`},
+		"NotRecursive": {patch: "a: ${x}", value: "${ip}", want: `a: "${ip}"`},
+		"LinesInText":  {patch: "a: |\n  b: ${x}\n", value: "c\nd: e", problem: "must be the whole value"},
+		"Identifier":   {patch: "kind: ${x}", value: "LinkConfig", problem: "in kind, which must be readable"},
+		"Alias":        {patch: "a: &v ${x}\n$patch: *v", value: "delete", problem: "in $patch, which must be readable"},
+		"Empty":        {patch: "a: ${x}", value: "\n", problem: "is empty"},
+		"UTF16":        {patch: "a: ${x}", value: "\xff\xfea\x00", problem: "not UTF-8 text"},
+		"Large":        {patch: "a: ${x}", value: strings.Repeat("x", maxSecretValue+1), problem: "larger than 64 KiB"},
+	} {
+		p := withVariables(tc.patch)
+		p.SecretVars = map[string][]byte{"x": []byte(tc.value)}
+		got, err := substitute(p)
+		if (err != nil) != (tc.problem != "") || (err != nil && !strings.Contains(err.Error(), tc.problem)) {
+			t.Errorf("%s: got the error %v, want %q", name, err, tc.problem)
+		}
+		if diff := cmp.Diff(decodeValidDocuments([]byte(tc.want)), decodeValidDocuments(got)); diff != "" {
+			t.Errorf("%s: -want, +got:\n%s", name, diff)
+		}
+	}
+}

@@ -69,7 +69,8 @@ const uuidExample = "00000000-0000-0000-0000-000000000000"
 
 // patchSize counts the unescaped text of a patch, because protobuf does not escape it.
 func patchSize(p v1alpha1.ConfigPatch) int {
-	return 2*fieldOverhead + len(p.Inline) + max(jsonSize(p.SecretKeyRef), jsonSize(p.ConfigMapKeyRef))
+	return 2*fieldOverhead + len(p.Inline) + max(jsonSize(p.SecretKeyRef), jsonSize(p.ConfigMapKeyRef)) +
+		len(p.SecretVars)*(3*fieldOverhead+jsonSize(p.SecretVars)/max(len(p.SecretVars), 1))
 }
 
 func jsonSize(v any) int {

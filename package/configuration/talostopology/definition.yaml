@@ -97,7 +97,7 @@ spec:
                       type: object
                     inline:
                       description: Inline is the text of the patch, at most 256 KiB.
-                        Use secretKeyRef for a patch that contains keys or tokens.
+                        Use secretVars or secretKeyRef for keys and tokens.
                       type: string
                     scope:
                       default: All
@@ -121,6 +121,26 @@ spec:
                       required:
                       - key
                       - name
+                      type: object
+                    secretVars:
+                      additionalProperties:
+                        description: |-
+                          A LocalSecretKeySelector is a reference to a secret key
+                          in the same namespace with the referencing object.
+                        properties:
+                          key:
+                            type: string
+                          name:
+                            description: Name of the secret.
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                      description: |-
+                        SecretVars defines variables of this patch whose values are in Secrets in the same namespace, and implies substitute. Such a value is
+                        always a string, and is never shown. It takes precedence over vars. At most 16 entries.
+                      maxProperties: 16
                       type: object
                     substitute:
                       description: |-
@@ -173,8 +193,7 @@ spec:
                           type: object
                         inline:
                           description: Inline is the text of the patch, at most 256
-                            KiB. Use secretKeyRef for a patch that contains keys or
-                            tokens.
+                            KiB. Use secretVars or secretKeyRef for keys and tokens.
                           type: string
                         secretKeyRef:
                           description: |-
@@ -189,6 +208,26 @@ spec:
                           required:
                           - key
                           - name
+                          type: object
+                        secretVars:
+                          additionalProperties:
+                            description: |-
+                              A LocalSecretKeySelector is a reference to a secret key
+                              in the same namespace with the referencing object.
+                            properties:
+                              key:
+                                type: string
+                              name:
+                                description: Name of the secret.
+                                type: string
+                            required:
+                            - key
+                            - name
+                            type: object
+                          description: |-
+                            SecretVars defines variables of this patch whose values are in Secrets in the same namespace, and implies substitute. Such a value is
+                            always a string, and is never shown. It takes precedence over vars. At most 16 entries.
+                          maxProperties: 16
                           type: object
                         substitute:
                           description: |-
@@ -553,8 +592,8 @@ spec:
                                 type: object
                               inline:
                                 description: Inline is the text of the patch, at most
-                                  256 KiB. Use secretKeyRef for a patch that contains
-                                  keys or tokens.
+                                  256 KiB. Use secretVars or secretKeyRef for keys
+                                  and tokens.
                                 type: string
                               secretKeyRef:
                                 description: |-
@@ -569,6 +608,26 @@ spec:
                                 required:
                                 - key
                                 - name
+                                type: object
+                              secretVars:
+                                additionalProperties:
+                                  description: |-
+                                    A LocalSecretKeySelector is a reference to a secret key
+                                    in the same namespace with the referencing object.
+                                  properties:
+                                    key:
+                                      type: string
+                                    name:
+                                      description: Name of the secret.
+                                      type: string
+                                  required:
+                                  - key
+                                  - name
+                                  type: object
+                                description: |-
+                                  SecretVars defines variables of this patch whose values are in Secrets in the same namespace, and implies substitute. Such a value is
+                                  always a string, and is never shown. It takes precedence over vars. At most 16 entries.
+                                maxProperties: 16
                                 type: object
                               substitute:
                                 description: |-
@@ -1465,8 +1524,8 @@ spec:
                             type: object
                           inline:
                             description: Inline is the text of the patch, at most
-                              256 KiB. Use secretKeyRef for a patch that contains
-                              keys or tokens.
+                              256 KiB. Use secretVars or secretKeyRef for keys and
+                              tokens.
                             type: string
                           secretKeyRef:
                             description: |-
@@ -1481,6 +1540,26 @@ spec:
                             required:
                             - key
                             - name
+                            type: object
+                          secretVars:
+                            additionalProperties:
+                              description: |-
+                                A LocalSecretKeySelector is a reference to a secret key
+                                in the same namespace with the referencing object.
+                              properties:
+                                key:
+                                  type: string
+                                name:
+                                  description: Name of the secret.
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                            description: |-
+                              SecretVars defines variables of this patch whose values are in Secrets in the same namespace, and implies substitute. Such a value is
+                              always a string, and is never shown. It takes precedence over vars. At most 16 entries.
+                            maxProperties: 16
                             type: object
                           substitute:
                             description: |-
@@ -1772,8 +1851,8 @@ spec:
                                   type: object
                                 inline:
                                   description: Inline is the text of the patch, at
-                                    most 256 KiB. Use secretKeyRef for a patch that
-                                    contains keys or tokens.
+                                    most 256 KiB. Use secretVars or secretKeyRef for
+                                    keys and tokens.
                                   type: string
                                 secretKeyRef:
                                   description: |-
@@ -1788,6 +1867,26 @@ spec:
                                   required:
                                   - key
                                   - name
+                                  type: object
+                                secretVars:
+                                  additionalProperties:
+                                    description: |-
+                                      A LocalSecretKeySelector is a reference to a secret key
+                                      in the same namespace with the referencing object.
+                                    properties:
+                                      key:
+                                        type: string
+                                      name:
+                                        description: Name of the secret.
+                                        type: string
+                                    required:
+                                    - key
+                                    - name
+                                    type: object
+                                  description: |-
+                                    SecretVars defines variables of this patch whose values are in Secrets in the same namespace, and implies substitute. Such a value is
+                                    always a string, and is never shown. It takes precedence over vars. At most 16 entries.
+                                  maxProperties: 16
                                   type: object
                                 substitute:
                                   description: |-

@@ -59,7 +59,7 @@ func MarkStateUnknown(mg *v1alpha1.TalosMachine, reason xpv2.ConditionReason, me
 	if was.Reason == "" || (was.Status == corev1.ConditionUnknown && was.Reason != reasons.ConfigUnknown) {
 		return
 	}
-	at.Config = v1alpha1.MachineConfigObservation{State: v1alpha1.ConfigUnknown, Undone: at.Config.Undone}
+	at.Config = v1alpha1.MachineConfigObservation{State: v1alpha1.ConfigUnknown, Undone: at.Config.Undone, Origin: at.Config.Origin}
 	SetCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionUnknown, reasons.LastKnown,
 		fmt.Sprintf("The machine is unreachable or cannot be identified; see the Reachable condition. Last known: %s: %s",
 			was.Reason, was.Message))

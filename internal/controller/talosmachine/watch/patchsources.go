@@ -16,7 +16,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/spec"
 )
 
-// A patchSource is a Secret or a ConfigMap that contains a patch.
+// A patchSource is a Secret or a ConfigMap that contains a patch or one of its variables.
 type patchSource struct {
 	kind string
 	name types.NamespacedName
@@ -100,9 +100,10 @@ func (s *patchSources) machinesBySource(ctx context.Context) map[patchSource][]*
 		for k := range machines {
 			m := &machines[k]
 			for _, p := range spec.Patches(c, m) {
-				if isExternal(p.ConfigPatch) && s.machines.Has(m.GetUID()) {
-					source := sourceOf(m.GetNamespace(), p.ConfigPatch)
-					users[source] = append(users[source], m)
+				for _, source := range sourcesOf(m.GetNamespace(), p.ConfigPatch) {
+					if s.machines.Has(m.GetUID()) {
+						users[source] = append(users[source], m)
+					}
 				}
 			}
 		}
@@ -110,13 +111,15 @@ func (s *patchSources) machinesBySource(ctx context.Context) map[patchSource][]*
 	return users
 }
 
-func isExternal(p v1alpha1.ConfigPatch) bool {
-	return p.SecretKeyRef != nil || p.ConfigMapKeyRef != nil
-}
+func isExternal(p v1alpha1.ConfigPatch) bool { return len(sourcesOf("", p)) > 0 }
 
-func sourceOf(namespace string, p v1alpha1.ConfigPatch) patchSource {
-	if p.SecretKeyRef != nil {
-		return patchSource{kind: "Secret", name: types.NamespacedName{Namespace: namespace, Name: p.SecretKeyRef.Name}}
+func sourcesOf(namespace string, p v1alpha1.ConfigPatch) []patchSource {
+	var all []patchSource
+	for _, ref := range p.SecretKeys() {
+		all = append(all, patchSource{kind: "Secret", name: types.NamespacedName{Namespace: namespace, Name: ref.Name}})
 	}
-	return patchSource{kind: "ConfigMap", name: types.NamespacedName{Namespace: namespace, Name: p.ConfigMapKeyRef.Name}}
+	if ref := p.ConfigMapKeyRef; ref != nil {
+		all = append(all, patchSource{kind: "ConfigMap", name: types.NamespacedName{Namespace: namespace, Name: ref.Name}})
+	}
+	return all
 }
