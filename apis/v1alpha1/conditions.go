@@ -27,6 +27,10 @@ const (
 	// that has had such credentials has this condition.
 	TypeCredentialsPublished xpv2.ConditionType = "CredentialsPublished"
 
+	// TypeAccessGranted on a TalosCluster reports whether the group of the published kubeconfig is bound in the workload cluster. Only a
+	// cluster in which that has failed has this condition.
+	TypeAccessGranted xpv2.ConditionType = "AccessGranted"
+
 	// TypeSelfManaged on a TalosCluster is True if the cluster is also the management cluster. Other clusters do not have this condition.
 	TypeSelfManaged xpv2.ConditionType = "SelfManaged"
 

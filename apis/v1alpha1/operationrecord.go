@@ -19,6 +19,9 @@ type OperationRecord struct {
 	Asked bool `json:"asked,omitempty"`
 	// Replaces is the fingerprint of the CA that the rotation replaces. It is empty until the rotation starts.
 	Replaces string `json:"replaces,omitempty"`
+
+	// Rotation is the progress of a rotation beyond phase Accept.
+	Rotation RotationProgress `json:"rotation,omitempty"`
 	// Restore is the progress of an etcd restore.
 	Restore RestoreRecord `json:"restore,omitzero"`
 	// RollbackTo is the Talos version that a rollback must reach. It is recorded before the first machine is changed.
@@ -77,6 +80,23 @@ func (o *TalosOperation) ConfirmationPatch() []byte {
 func (o *TalosOperation) IsRotating() bool {
 	r, err := o.OperationRecord()
 	return err == nil && r.Replaces != "" && r.Phase == ""
+}
+
+// A RotationProgress is the last milestone of a CA rotation. It is empty while the rotation can be canceled.
+type RotationProgress string
+
+// The milestones of a CA rotation.
+const (
+	// RotationCommitted is recorded before phase Swap starts.
+	RotationCommitted RotationProgress = "Committed"
+	// RotationRestarted is recorded after the system components have been restarted.
+	RotationRestarted RotationProgress = "Restarted"
+)
+
+// IsRotationCommitted reports whether the operation is a CA rotation that can no longer be canceled.
+func (o *TalosOperation) IsRotationCommitted() bool {
+	r, err := o.OperationRecord()
+	return err == nil && r.Rotation != "" && r.Phase == ""
 }
 
 // Turn returns the progress on the named machine, or nil if the operation has not started on it.

@@ -91,6 +91,14 @@ type TalosClusterParameters struct {
 	// +kubebuilder:validation:MaxItems=8
 	Credentials []LimitedCredentials `json:"credentials,omitempty"`
 
+	// RetiredEncryptionKeys names the keys for the encryption of Kubernetes Secrets that a patch may remove, such as the original key2.
+	// Add a name only after you have rewritten all Secrets with another key. At most 16 entries.
+	// +optional
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:MaxLength=253
+	RetiredEncryptionKeys []string `json:"retiredEncryptionKeys,omitempty"`
+
 	// Snapshots schedules etcd snapshots. The provider config specifies where they are stored. Default: every six hours, if the provider
 	// config has a snapshot store.
 	// +optional
@@ -229,6 +237,11 @@ type TalosClusterObservation struct {
 	// CredentialsExpireAt is when the published kubeconfig and talosconfig expire. The provider renews them after half of their lifetime.
 	// +optional
 	CredentialsExpireAt *metav1.Time `json:"credentialsExpireAt,omitempty"`
+
+	// CredentialsGeneration is the suffix of the groups ichor:admins and ichor:readers that are bound in the workload cluster. A
+	// RenewCredentials operation changes it, which revokes earlier kubeconfigs.
+	// +optional
+	CredentialsGeneration int64 `json:"credentialsGeneration,omitempty"`
 
 	// CredentialSecrets lists the Secrets with the limited credentials of spec.forProvider.credentials.
 	// +optional

@@ -130,12 +130,13 @@ type TalosOperationSpec struct {
 	//
 	// Credentials copied before the rotation stop working in phase Swap, and copies from phase Accept stop working in phase Drop. To replace
 	// them without an outage, set paused in phase Accept and again in phase Swap, and copy the connection Secret each time. For Kubernetes,
-	// wait until every machine has completed phase Accept, then restart pods that read the CA only at startup.
+	// pods lose the API in phase Swap until they restart, so the rotation then waits for the field confirm.
 	// +optional
 	Authority Authority `json:"authority,omitempty"`
 
 	// Confirm starts a Reset, Reinstall or EtcdRestore. Review status.plan, and then set it to metadata.uid of this operation. An operation
-	// with any other value is rejected, so a manifest that is applied again destroys nothing. Other kinds ignore it.
+	// with any other value is rejected, so a manifest that is applied again destroys nothing. For a rotation of the Kubernetes CA,
+	// the same value confirms that you have restarted your pods. Other kinds ignore it.
 	// +optional
 	// +kubebuilder:validation:MaxLength=128
 	Confirm string `json:"confirm,omitempty"`

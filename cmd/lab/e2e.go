@@ -44,7 +44,8 @@ func runE2E(ctx context.Context, bin string, run e2e.Options) (err error) {
 	run.Out = os.Stdout
 	o := lab.Options{
 		Root: ".", Bin: bin, Machines: e2e.Machines(run.Part), Subnet: netip.MustParsePrefix(exampleSubnet), Scale: scale,
-		SharedAPIServer: true, // The test measures latency and does not depend on individual API servers.
+		// The tests do not depend on individual API servers. Users may rotate the Kubernetes CA, which a shared server does not follow.
+		SharedAPIServer: run.Part != e2e.Practice,
 		Logs:            filepath.Join(".cache", "e2e-logs"), Bare: true, Out: os.Stdout,
 	}
 	if run.Part.UsesVMs() {

@@ -172,9 +172,22 @@ func RepeatAccept(data map[string][]byte, checked *pki.Bundle) error {
 	if r == nil || !r.IsUnverified() {
 		return errors.New("cannot repeat phase Accept: every machine has already persisted it")
 	}
-	r.Phase, r.Verified = pki.RotationAccept, true
+	r.Phase, r.Verified, r.Repeated = pki.RotationAccept, true, true
 	data[PKIRotationKey], err = r.Marshal()
 	return err
+}
+
+// Revert discards the new CA in a PKI Secret. It fails if the Secret is no longer in the phase of checked.
+func Revert(data map[string][]byte, checked *pki.Bundle) error {
+	b, err := unchangedBundle(data, checked)
+	if err != nil {
+		return err
+	}
+	if r := b.Rotation(); r != nil && r.HasSwapped() {
+		return errors.New("cannot discard the new CA: machines may already use it")
+	}
+	delete(data, PKIRotationKey)
+	return nil
 }
 
 // unchangedBundle parses a PKI Secret, and returns an error if another process has changed its phase since checked was read.

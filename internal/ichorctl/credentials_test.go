@@ -1,8 +1,14 @@
 package ichorctl
 
 import (
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/pem"
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -12,6 +18,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
@@ -52,5 +59,44 @@ func TestCredentialCommands(t *testing.T) {
 				t.Errorf("output %q, want %q", got, tc.stored)
 			}
 		})
+	}
+}
+
+func TestPersonalCredentials(t *testing.T) {
+	kube := kit.FakeManagement(t, interceptor.Funcs{})
+	bundle, _ := pki.Sample()
+	data, err := bundle.Marshal()
+	c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "prod"}}
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "prod-talos-pki"}, Data: map[string][]byte{"secrets.yaml": data}}
+	err = errors.Join(err, kube.Create(t.Context(), c), kube.Create(t.Context(), secret))
+	c.Status.AtProvider.CredentialsGeneration = 7
+	if err := errors.Join(err, kube.Status().Update(t.Context(), c)); err != nil {
+		t.Fatal(err)
+	}
+	certificate := regexp.MustCompile(`(?:client-certificate-data|crt): (\S+)`)
+	for command, want := range map[string]string{
+		"kubeconfig --name=alice":                             "CN=ichor:user:alice,O=ichor:readers:7 for 8h0m0s",
+		"kubeconfig --name=alice --role=admin --lifetime=15m": "CN=ichor:user:alice,O=ichor:admins:7 for 15m0s",
+		"talosconfig --name=bob --role=os:operator":           "CN=ichor:user:bob,O=os:operator for 8h0m0s",
+		"kubeconfig --name=system:admin":                      "invalid --name",
+		"kubeconfig --name=":                                  "invalid --name",
+		"kubeconfig --name=alice --role=operator":             "use one of reader, admin",
+		"kubeconfig --name=alice --lifetime=2161h":            "invalid --lifetime",
+		"kubeconfig --role=reader":                            "need --name",
+		"kubeconfig --credentials=team":                       `has no credentials "team"`,
+	} {
+		got := run(t, kube, "", strings.Fields(command)...)
+		if match := certificate.FindStringSubmatch(got); match != nil {
+			text, _ := base64.StdEncoding.DecodeString(match[1])
+			block, _ := pem.Decode(text)
+			cert, err := x509.ParseCertificate(block.Bytes)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got = fmt.Sprintf("%s for %s", cert.Subject, cert.NotAfter.Sub(pki.IssuedAt(cert)))
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", command, got, want)
+		}
 	}
 }

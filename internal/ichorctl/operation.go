@@ -30,22 +30,41 @@ func (c *Call) newOperationCommand() *cobra.Command {
 		c.newOperationEditCommand("pause", "Pause an operation",
 			"Machines in progress finish first. No further machine is started until you resume the operation.",
 			"paused. Machines in progress finish first, and no further machine is started",
-			func(s *v1alpha1.TalosOperationSpec) { s.Paused = true }),
+			func(o *v1alpha1.TalosOperation) error { o.Spec.Paused = true; return nil }),
 		c.newOperationEditCommand("resume", "Resume a paused operation",
 			"The command clears spec.paused. It also starts an operation that was created with --paused.",
 			"resumed",
-			func(s *v1alpha1.TalosOperationSpec) { s.Paused = false }),
+			func(o *v1alpha1.TalosOperation) error { o.Spec.Paused = false; return nil }),
 		c.newOperationEditCommand("cancel", "Cancel an operation permanently",
 			"Machines in progress finish first, and completed machines are not reverted. You cannot resume a canceled operation.\n"+
-				"A CA rotation that has started cannot be canceled.",
+				"A CA rotation is reverted in phase Accept, and cannot be canceled later.",
 			"canceled. Machines in progress finish first, and completed machines are not reverted",
-			func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true }),
+			cancelOperation),
+		c.newOperationEditCommand("confirm", "Confirm that pods were restarted for a CA rotation",
+			"A rotation of the Kubernetes CA waits for this in phase Swap, before it drops the old CA.",
+			"confirmed", confirmRestarts),
 	)
 	return cmd
 }
 
+func cancelOperation(o *v1alpha1.TalosOperation) error {
+	if o.Spec.Cancel = true; o.IsRotationCommitted() {
+		return decide.RefuseCancel(o.GetName())
+	}
+	return nil
+}
+
+// confirmRestarts refuses other operations, because their confirmation needs a review of the machines that they wipe.
+func confirmRestarts(o *v1alpha1.TalosOperation) error {
+	if r, _ := o.OperationRecord(); r.Rotation != v1alpha1.RotationRestarted {
+		return fmt.Errorf("%s is not a CA rotation that waits for restarts; %w", displayName(o), errUnchanged)
+	}
+	o.Spec.Confirm = string(o.GetUID())
+	return nil
+}
+
 // newOperationEditCommand returns a command that edits the spec of an unfinished operation and then prints done.
-func (c *Call) newOperationEditCommand(verb, short, effects, done string, edit func(*v1alpha1.TalosOperationSpec)) *cobra.Command {
+func (c *Call) newOperationEditCommand(verb, short, effects, done string, edit func(*v1alpha1.TalosOperation) error) *cobra.Command {
 	return &cobra.Command{
 		Use: verb + " <operation>", Short: short,
 		Long: short + ".\n\n" +
@@ -62,10 +81,7 @@ func (c *Call) newOperationEditCommand(verb, short, effects, done string, edit f
 				if o.Status.FinishedAt != nil {
 					return fmt.Errorf("%s has already finished (%s); %w", displayName(o), o.Status.Phase, errUnchanged)
 				}
-				if edit(&o.Spec); verb == "cancel" && o.IsRotating() {
-					return decide.RefuseCancel(o.GetName())
-				}
-				return nil
+				return edit(o)
 			}); err != nil {
 				return err
 			}

@@ -30,6 +30,7 @@ func Input(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) m
 		InstallImage:      Installer(c, m, factory).Default(),
 		CertSANs:          certSANs(cluster.CertSANs, machine.Address),
 		NodeLabels:        selfAssignableLabels(m),
+		RetiredKeys:       cluster.RetiredEncryptionKeys,
 		NodeAnnotations:   machine.Node.Annotations,
 	}
 	if d := machine.Install.DiskSelector; d != nil {

@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rotation"
@@ -91,4 +94,19 @@ func phaseOf(b *pki.Bundle, config []byte) facts.Known[string] {
 		return facts.Unknown[string](err.Error())
 	}
 	return facts.Of(string(phase))
+}
+
+// PodsTrust reports whether the CA that Kubernetes publishes to the pods in kube-system includes a certificate.
+func PodsTrust(ctx context.Context, open func() (kubernetes.Interface, error), ca []byte) facts.Known[bool] {
+	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
+	defer cancel()
+	kube, err := open()
+	if err != nil {
+		return facts.Unknown[bool](err.Error())
+	}
+	published, err := kube.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, "kube-root-ca.crt", metav1.GetOptions{})
+	if err != nil {
+		return facts.Unknown[bool](err.Error())
+	}
+	return facts.Of(strings.Contains(published.Data["ca.crt"], strings.TrimSpace(string(ca))))
 }

@@ -45,10 +45,10 @@ func TestEditsThatFluxReverts(t *testing.T) {
 	expectAdmitted(t, patchAs(t, "kubectl-annotate", m, `{"metadata":{"annotations":{"hold.ichor.maesh.dev/storage":null,"note":"a"}}}`))
 }
 
-func TestStartedRotationCannotBeCanceled(t *testing.T) {
+func TestSwappedRotationCannotBeCanceled(t *testing.T) {
 	op := newOperation(newNamespace(t), "rotate")
 	op.Spec.Kind, op.Spec.Authority = v1alpha1.OperationRotateCA, "Talos"
-	expectAdmitted(t, op.SetOperationRecord(v1alpha1.OperationRecord{Replaces: "old"}))
+	expectAdmitted(t, op.SetOperationRecord(v1alpha1.OperationRecord{Replaces: "old", Rotation: v1alpha1.RotationCommitted}))
 	create(t, op)
 	expectRefusal(t, patchAs(t, "user", op, `{"spec":{"cancel":true}}`), reasons.NotCancelable)
 	expectRefusal(t, api.Delete(t.Context(), op), reasons.NotCancelable)

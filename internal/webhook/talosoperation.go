@@ -86,7 +86,7 @@ func checkRecordSize(kind v1alpha1.OperationKind, targets []*v1alpha1.TalosMachi
 
 // ValidateUpdate rejects a cancellation that would have no effect. The CRD schema enforces the immutable fields.
 func (*operationValidator) ValidateUpdate(_ context.Context, before, op *v1alpha1.TalosOperation) (admission.Warnings, error) {
-	if op.Spec.Cancel && !before.Spec.Cancel && before.IsRotating() {
+	if op.Spec.Cancel && !before.Spec.Cancel && before.IsRotationCommitted() {
 		return nil, refusalError(operation.RefuseCancel(op.GetName()))
 	}
 	return nil, nil
@@ -94,7 +94,7 @@ func (*operationValidator) ValidateUpdate(_ context.Context, before, op *v1alpha
 
 // ValidateDelete rejects a deletion that would not end the operation. Otherwise the object remains until the current machine has finished.
 func (*operationValidator) ValidateDelete(_ context.Context, op *v1alpha1.TalosOperation) (admission.Warnings, error) {
-	if op.GetDeletionTimestamp() == nil && op.IsRotating() {
+	if op.GetDeletionTimestamp() == nil && op.IsRotationCommitted() {
 		return nil, refusalError(operation.RefuseCancel(op.GetName()))
 	}
 	return nil, nil

@@ -239,6 +239,17 @@ spec:
                           minItems: 1
                           type: array
                           x-kubernetes-list-type: set
+                        lifetime:
+                          description: |-
+                            Lifetime is how long each copy of the credentials is valid, from 10m to 2160h. The provider renews the Secret after half of that
+                            time. Default: 2160h (90 days).
+                          maxLength: 32
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be a duration from 10m to 2160h, such as
+                              8h
+                            rule: duration(self) >= duration('10m') && duration(self)
+                              <= duration('2160h')
                         name:
                           description: Name identifies the credentials. The provider
                             publishes them in the Secret <cluster>-<name>-credentials.
@@ -469,6 +480,16 @@ spec:
                         maxLength: 253
                         type: string
                     type: object
+                  retiredEncryptionKeys:
+                    description: |-
+                      RetiredEncryptionKeys names the keys for the encryption of Kubernetes Secrets that a patch may remove, such as the original key2.
+                      Add a name only after you have rewritten all Secrets with another key. At most 16 entries.
+                    items:
+                      maxLength: 253
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: set
                   rollout:
                     description: |-
                       Rollout controls when and how fast spec changes are applied to the machines. The provider updates the control plane nodes one at a
@@ -901,6 +922,12 @@ spec:
                       of their lifetime.
                     format: date-time
                     type: string
+                  credentialsGeneration:
+                    description: |-
+                      CredentialsGeneration is the suffix of the groups ichor:admins and ichor:readers that are bound in the workload cluster. A
+                      RenewCredentials operation changes it, which revokes earlier kubeconfigs.
+                    format: int64
+                    type: integer
                   disruption:
                     description: Disruption describes the current holder of the cluster
                       lock. It is unset while the lock is free.

@@ -108,6 +108,14 @@ type TalosTopologySpec struct {
 	// +kubebuilder:validation:MaxItems=8
 	Credentials []v1alpha1.LimitedCredentials `json:"credentials,omitempty"`
 
+	// RetiredEncryptionKeys names the keys for the encryption of Kubernetes Secrets that a patch may remove, such as the original key2.
+	// Add a name only after you have rewritten all Secrets with another key. At most 16 entries.
+	// +optional
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:MaxLength=253
+	RetiredEncryptionKeys []string `json:"retiredEncryptionKeys,omitempty"`
+
 	// Snapshots schedules etcd snapshots. The provider config specifies where they are stored. Default: every six hours, if the provider
 	// config has a snapshot store.
 	// +optional

@@ -24,6 +24,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
@@ -49,6 +50,15 @@ type desiredCredentials struct {
 	endpoints []string // Sorted Talos API addresses of all approved control planes.
 	// limited holds the rights of limited credentials. It is nil for those of the administrator.
 	limited *v1alpha1.LimitedCredentials
+	// generation is the bound group of the administrator, or zero if none is known to be bound yet.
+	generation spec.Generation
+}
+
+func (w desiredCredentials) lifetime() time.Duration {
+	if w.limited != nil && w.limited.Lifetime != nil {
+		return w.limited.Lifetime.Duration
+	}
+	return credentialsTTL
 }
 
 func (w desiredCredentials) hasKubeconfig() bool {
@@ -61,8 +71,8 @@ func (w desiredCredentials) hasTalosconfig() bool {
 
 // publishedCredentials describes the credentials in a connection Secret.
 type publishedCredentials struct {
-	notBefore, notAfter time.Time // Validity of the certificate that expires first.
-	problem             string    // Why the credentials are unusable or outdated, or empty.
+	issuedAt, notAfter time.Time // Validity of the certificate that expires first.
+	problem            string    // Why the credentials are unusable or outdated, or empty.
 }
 
 // talosEndpoints returns the endpoints for a talosconfig.
@@ -92,10 +102,16 @@ func inspectCredentials(s *corev1.Secret, w desiredCredentials) publishedCredent
 	if p.problem == "" && w.limited != nil && !hasRights(s, *w.limited, kube, talos) {
 		p.problem = "their rights have changed"
 	}
+	if p.problem == "" && w.limited == nil && w.generation != 0 && !slices.Equal(kube.Subject.Organization, []string{w.generation.Admins()}) {
+		p.problem = "another group has access"
+	}
 	for _, cert := range []*x509.Certificate{kube, talos} {
 		if cert != nil && (p.notAfter.IsZero() || cert.NotAfter.Before(p.notAfter)) {
-			p.notBefore, p.notAfter = cert.NotBefore, cert.NotAfter
+			p.issuedAt, p.notAfter = pki.IssuedAt(cert), cert.NotAfter
 		}
+	}
+	if p.problem == "" && w.limited != nil && (p.notAfter.Sub(p.issuedAt)-w.lifetime()).Abs() > time.Minute {
+		p.problem = "their lifetime has changed"
 	}
 	return p
 }
@@ -121,15 +137,12 @@ func (p publishedCredentials) needsRenewal(now time.Time) (string, bool) {
 	if p.problem != "" {
 		return p.problem, true
 	}
-	half := p.notBefore.Add(p.notAfter.Sub(p.notBefore) / 2)
+	half := p.issuedAt.Add(p.notAfter.Sub(p.issuedAt) / 2)
 	if !now.Before(half) {
 		return "half of their lifetime has elapsed", true
 	}
 	return "", false
 }
-
-// issuedAt returns when the credentials were issued, to the second.
-func (p publishedCredentials) issuedAt() time.Time { return p.notAfter.Add(-credentialsTTL) }
 
 // inspectKubeconfig returns the client certificate in a kubeconfig, and a description of any problem with the kubeconfig.
 func inspectKubeconfig(data []byte, w desiredCredentials) (*x509.Certificate, string) {
@@ -221,10 +234,11 @@ func parseCertificate(text []byte) *x509.Certificate {
 
 func desiredCredentialsOf(c *v1alpha1.TalosCluster, f facts.Cluster, p *clusterPKI) desiredCredentials {
 	return desiredCredentials{
-		endpoint:  c.Spec.ForProvider.Endpoint,
-		clusterCA: p.bundle.K8sCA(),
-		talosCA:   p.bundle.OSCA(),
-		endpoints: talosEndpoints(f),
+		endpoint:   c.Spec.ForProvider.Endpoint,
+		clusterCA:  p.bundle.K8sCA(),
+		talosCA:    p.bundle.OSCA(),
+		endpoints:  talosEndpoints(f),
+		generation: boundGeneration(c),
 	}
 }
 
@@ -250,7 +264,7 @@ func (e *external) getPublishedCredentials(
 	return &p, nil
 }
 
-// issueCredentials issues a new kubeconfig and talosconfig. Earlier credentials are not revoked and stay valid until they expire.
+// issueCredentials issues a new kubeconfig and talosconfig.
 func issueCredentials(c *v1alpha1.TalosCluster, p *clusterPKI, w desiredCredentials, now time.Time) (managed.ConnectionDetails, error) {
 	details := managed.ConnectionDetails{}
 	kubeconfig, talosconfig, err := issueConfigs(c.GetName(), p.bundle, w, now)
@@ -276,15 +290,17 @@ func issueCredentials(c *v1alpha1.TalosCluster, p *clusterPKI, w desiredCredenti
 func issueConfigs(name string, b *pki.Bundle, w desiredCredentials, now time.Time) (kubeconfig, talosconfig []byte, err error) {
 	var kubeErr, talosErr error
 	if w.limited == nil {
-		kubeconfig, kubeErr = b.Kubeconfig(name, w.endpoint, credentialsTTL, now)
+		admin := pki.User{Name: "admin", Groups: []string{max(w.generation, spec.FirstGeneration).Admins()}}
+		kubeconfig, kubeErr = b.KubeconfigFor(admin, name, w.endpoint, credentialsTTL, now)
 		talosconfig, talosErr = b.Talosconfig(name, w.endpoints, credentialsTTL, now)
 	}
 	if w.limited != nil && w.hasKubeconfig() {
 		user := pki.User{Name: userPrefix + w.limited.Name, Groups: w.limited.KubernetesGroups}
-		kubeconfig, kubeErr = b.KubeconfigFor(user, name, w.endpoint, credentialsTTL, now)
+		kubeconfig, kubeErr = b.KubeconfigFor(user, name, w.endpoint, w.lifetime(), now)
 	}
 	if w.limited != nil && w.hasTalosconfig() {
-		talosconfig, talosErr = b.TalosconfigFor(w.limited.TalosRoles, name, w.endpoints, credentialsTTL, now)
+		user := pki.User{Name: userPrefix + w.limited.Name, Groups: w.limited.TalosRoles}
+		talosconfig, talosErr = b.TalosconfigFor(user, name, w.endpoints, w.lifetime(), now)
 	}
 	return kubeconfig, talosconfig, errors.Join(kubeErr, talosErr)
 }

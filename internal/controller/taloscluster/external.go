@@ -122,9 +122,11 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 		e.hints.Set(name(c))
 	}
 	e.pollIfStarting(c, f, approved)
+	unbound := e.observeAccess(ctx, c, f)
 	if e.todo, err = e.nextTask(ctx, c, f, p, d, lock); err != nil {
 		return managed.ExternalObservation{}, err
 	}
+	e.todo = e.withGrant(unbound, e.todo)
 	if e.isIdle(c, lock, began, f.TakenAt) {
 		idle.Mark(ctx, e.probeOf(name(c), f))
 	}
@@ -218,7 +220,10 @@ func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster
 		return nil, err
 	}
 	if !due && requested != nil {
-		why, due = "a renewal was requested", pub.issuedAt().Before(*requested)
+		if boundGeneration(c) < generationAt(*requested) { // New credentials would still have the group that is to be revoked.
+			return nil, nil
+		}
+		why, due = "a renewal was requested", pub.issuedAt.Before(*requested)
 		if !due {
 			return e.endRenewalTask(ctx, c, p)
 		}
@@ -227,6 +232,7 @@ func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster
 		return nil, nil
 	}
 	return func(_ context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
+		w.generation = boundGeneration(c) // This reconcile may have bound a new one.
 		details, err := issueCredentials(c, p, w, e.clock.Now())
 		if err != nil {
 			return managed.ExternalUpdate{}, err

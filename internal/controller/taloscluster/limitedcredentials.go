@@ -26,6 +26,9 @@ import (
 // userPrefix keeps the user names of limited credentials apart from those of other users.
 const userPrefix = "ichor:"
 
+// checksPerLifetime is how often credentials are checked during their lifetime, so that they are renewed soon after half of it.
+const checksPerLifetime = 10
+
 // A secretWrite changes one Secret with limited credentials.
 type secretWrite func(ctx context.Context) error
 
@@ -70,6 +73,9 @@ func (j credentialsJob) run(ctx context.Context, c *v1alpha1.TalosCluster) (time
 		err = errors.Join(err, write(ctx))
 	}
 	after := idle.Factor * j.poll
+	for _, l := range c.Spec.ForProvider.Credentials {
+		after = min(after, desiredCredentials{limited: &l}.lifetime()/checksPerLifetime)
+	}
 	if requested, _ := renewalRequest(c); requested.After(j.clock.Now()) { // The TalosCluster controller reports an invalid request.
 		after = min(after, requested.Sub(j.clock.Now())+time.Second)
 	}
@@ -98,7 +104,7 @@ func (j credentialsJob) pendingWrites(ctx context.Context, c *v1alpha1.TalosClus
 		desired[name] = nil
 	}
 	for _, l := range c.Spec.ForProvider.Credentials {
-		desired[c.GetName()+"-"+l.Name+"-credentials"] = &l
+		desired[c.CredentialSecretName(l.Name)] = &l
 	}
 	var names []string
 	var writes []secretWrite
@@ -130,7 +136,7 @@ func (j credentialsJob) nextWrite(c *v1alpha1.TalosCluster, p *clusterPKI, s *co
 	}
 	published := inspectCredentials(s, w)
 	why, due := published.needsRenewal(j.clock.Now())
-	if requested, _ := renewalRequest(c); !due && isDue(requested, j.clock.Now()) && published.issuedAt().Before(requested) {
+	if requested, _ := renewalRequest(c); !due && isDue(requested, j.clock.Now()) && published.issuedAt.Before(requested) {
 		why, due = "a renewal was requested", true
 	}
 	if !due {

@@ -16,7 +16,9 @@ import (
 // renew requests new credentials with an annotation on the TalosCluster. The operation succeeds when the TalosCluster controller has
 // removed that annotation.
 func (p *reconcileState) renew(ctx context.Context, f facts.Cluster) (reconcile.Result, error) {
-	p.steps = []string{"issue a kubeconfig and a talosconfig", "publish them in the connection Secret"}
+	p.steps = []string{
+		"revoke the earlier kubeconfigs, including personal ones", "issue a kubeconfig and a talosconfig", "publish them in the connection Secret",
+	}
 	_, pending := p.cluster.GetAnnotations()[v1alpha1.AnnotationRenewCredentials]
 	switch {
 	case f.Gone, p.isEnding():
@@ -29,7 +31,7 @@ func (p *reconcileState) renew(ctx context.Context, f facts.Cluster) (reconcile.
 		return p.markStepFailed(errors.New("the TalosCluster does not publish credentials: set its spec.writeConnectionSecretToRef")), nil
 	case p.record.Asked:
 		p.markPlanned(nil)
-		p.markRunning("Issuing new credentials")
+		p.markRunning("Revoking the earlier kubeconfigs, which needs the Kubernetes API, and issuing new credentials")
 	default:
 		// Certificates record whole seconds. The request names the next second, so that it covers credentials from the current one.
 		request := map[string]string{v1alpha1.AnnotationRenewCredentials: p.clock.Now().Add(time.Second).UTC().Format(time.RFC3339)}

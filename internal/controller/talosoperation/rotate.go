@@ -59,11 +59,33 @@ func (p *reconcileState) rotate(ctx context.Context, f facts.Cluster) (reconcile
 		p.record.Replaces = fingerprint(clients.Bundle(), p.op.Spec.Authority)
 		return soon, p.write(ctx, func() { meta.AddFinalizer(p.op, v1alpha1.FinalizerOperation) })
 	}
+	return p.continueRotation(ctx, f, clients, r)
+}
+
+// continueRotation reverts, pauses or advances a rotation that has started.
+func (p *reconcileState) continueRotation(
+	ctx context.Context, f facts.Cluster, clients wiring.Clients, r rotation.Rotation,
+) (reconcile.Result, error) {
+	soon, bundle := reconcile.Result{RequeueAfter: min(requeue.Soon, p.wait)}, clients.Bundle()
+	switch isOpen := r.Phase != "" && p.record.Rotation == ""; {
+	case isOpen && (bundle.Rotation().HasSwapped() || !rotation.CanRevert(r)): // Another operation has advanced this rotation.
+		if err := p.recordMilestone(ctx, v1alpha1.RotationCommitted); err != nil {
+			return soon, err
+		}
+	case isOpen && p.isEnding(): // This needs no lock, like a revert of the spec. A machine that is stuck in the phase may hold it.
+		return soon, p.editPKI(ctx, func(data map[string][]byte) error { return connect.Revert(data, bundle) })
+	}
 	if p.isPaused() && !r.Ended && !p.isEnding() {
 		p.markPaused(nil)
 		return reconcile.Result{RequeueAfter: p.wait}, nil
 	}
 	return p.runRotation(ctx, f, clients, r)
+}
+
+// recordMilestone fails if the operation has changed since it was read, so that no cancellation is lost.
+func (p *reconcileState) recordMilestone(ctx context.Context, m v1alpha1.RotationProgress) error {
+	p.record.Rotation = m
+	return p.write(ctx, func() {})
 }
 
 // observeRotation returns the progress of the rotation.
@@ -72,12 +94,19 @@ func (p *reconcileState) observeRotation(ctx context.Context, f facts.Cluster, c
 	r.Missing, r.Progress = survey.ProbeRotation(ctx, f, c, func(address string) survey.RotationMachine { return c.Machine(address) })
 	switch is := c.Bundle().Rotation(); {
 	case is == nil:
-		r.Ended = p.record.Replaces != "" && p.record.Replaces != fingerprint(c.Bundle(), p.op.Spec.Authority)
+		isReverted := p.isEnding() && p.record.Rotation == ""
+		r.Ended = !isReverted && p.record.Replaces != "" && p.record.Replaces != fingerprint(c.Bundle(), p.op.Spec.Authority)
 	case string(is.Of) != r.Of:
 		r.Other = string(is.Of)
 	default:
 		r.Phase, r.Unpublished = string(is.Phase), p.checkConnectionSecret(ctx, c.Bundle())
 		r.Unverified = is.IsUnverified()
+	}
+	if r.AffectsPods() {
+		r.Pods.HasNewCA = survey.PodsTrust(ctx, c.Kubernetes, c.Bundle().Rotation().CA.Crt)
+		if r.Pods.IsRestarted = p.record.Rotation == v1alpha1.RotationRestarted; p.op.Spec.Confirm != string(p.op.GetUID()) {
+			r.Pods.Confirmation = string(p.op.GetUID())
+		}
 	}
 	return r
 }
@@ -145,7 +174,7 @@ func (p *reconcileState) runRotation(
 		return p.markStepFailed(errors.New("the cluster has no machines")), nil
 	}
 	w := disruption.Work{Cluster: clusterOf(p.op), By: p.holder(string(p.op.Spec.Kind)), Inputs: act.Inputs{Clients: clients}}
-	o, err := p.runner.Run(ctx, w, rotationWorkflow{p, clients.Bundle(), r})
+	o, err := p.runner.Run(ctx, w, rotationWorkflow{p, clients, r})
 	if o.Result == step.Finished && err == nil {
 		if !r.Ended {
 			return reconcile.Result{}, p.stop(ctx)
@@ -155,22 +184,16 @@ func (p *reconcileState) runRotation(
 	return p.applyOutcome(p.cluster.GetName(), o, err)
 }
 
-// nextPhase writes the next phase to the PKI Secret, from which all configurations are rendered. The new CA is therefore stored before
-// any machine receives it. checked is the PKI that the machines were checked against; another process may have advanced the phase since.
-func (p *reconcileState) nextPhase(ctx context.Context, checked *pki.Bundle, repeatAccept bool) error {
+// editPKI writes a phase to the PKI Secret, from which all configurations are rendered. The new CA is therefore stored before any machine
+// receives it.
+func (p *reconcileState) editPKI(ctx context.Context, edit func(data map[string][]byte) error) error {
 	s := &corev1.Secret{}
 	nn := types.NamespacedName{Namespace: p.cluster.GetNamespace(), Name: connect.PKISecretName(p.cluster.GetName())}
 	if err := p.reader.Get(ctx, nn, s); err != nil {
 		return fmt.Errorf("cannot read the PKI Secret %q: %w", nn.Name, err)
 	}
 	after := s.DeepCopy()
-	var err error
-	if repeatAccept {
-		err = connect.RepeatAccept(after.Data, checked)
-	} else {
-		err = connect.Advance(after.Data, checked, pki.CAKind(p.op.Spec.Authority))
-	}
-	if err != nil {
+	if err := edit(after.Data); err != nil {
 		return err
 	}
 	if err := optimistic.Patch(ctx, p.kube, s, after); err != nil {
@@ -182,9 +205,9 @@ func (p *reconcileState) nextPhase(ctx context.Context, checked *pki.Bundle, rep
 // rotationWorkflow is the workflow of a CA rotation.
 type rotationWorkflow struct {
 	*reconcileState
-	// bundle is the PKI that the machines were checked against.
-	bundle *pki.Bundle
-	r      rotation.Rotation
+	// clients have the PKI that the machines were checked against. Another process may have advanced the phase since.
+	clients wiring.Clients
+	r       rotation.Rotation
 }
 
 // Exempt implements disruption.Workflow.
@@ -200,6 +223,30 @@ func (v rotationWorkflow) Next(f facts.Cluster) step.Decision { return rotation.
 
 // Record implements act.Recorder for the step Rotate.
 func (v rotationWorkflow) Record(ctx context.Context, _ step.Act, f facts.Cluster) error {
-	_, repeatAccept := rotation.NeedsAcceptAgain(f, v.r)
-	return v.nextPhase(ctx, v.bundle, repeatAccept)
+	checked := v.clients.Bundle()
+	if _, repeats := rotation.NeedsAcceptAgain(f, v.r); repeats {
+		return v.editPKI(ctx, func(data map[string][]byte) error { return connect.RepeatAccept(data, checked) })
+	}
+	if rotation.RestartsPods(f, v.r) {
+		return v.restartPods(ctx)
+	}
+	if v.r.Phase == string(pki.RotationAccept) {
+		if err := v.recordMilestone(ctx, v1alpha1.RotationCommitted); err != nil {
+			return err
+		}
+	}
+	return v.editPKI(ctx, func(data map[string][]byte) error {
+		return connect.Advance(data, checked, pki.CAKind(v.op.Spec.Authority))
+	})
+}
+
+func (v rotationWorkflow) restartPods(ctx context.Context) error {
+	kube, err := v.clients.Kubernetes()
+	if err != nil {
+		return err
+	}
+	if err := act.RestartSystemWorkloads(ctx, kube, "CA "+fingerprint(v.clients.Bundle(), v.op.Spec.Authority)); err != nil {
+		return err
+	}
+	return v.recordMilestone(ctx, v1alpha1.RotationRestarted)
 }

@@ -3,12 +3,14 @@ package talosoperation
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -53,6 +55,7 @@ func (w *world) takeOn() {
 	w.t.Helper()
 	c := &v1alpha1.TalosCluster{}
 	w.must(w.mgmt.Get(context.Background(), types.NamespacedName{Namespace: namespace, Name: clusterName}, c))
+	w.restartPods()
 	for _, m := range w.declared() {
 		if is := &m.Status.AtProvider.Config; is.Rotation != c.GetAnnotations()[v1alpha1.AnnotationRotation] {
 			is.Rotation = c.GetAnnotations()[v1alpha1.AnnotationRotation]
@@ -61,6 +64,25 @@ func (w *world) takeOn() {
 			w.elsewhere(func() { w.must(w.mgmt.Status().Update(context.Background(), &m)) })
 			return
 		}
+	}
+}
+
+// publishCA publishes the issuing CA to pods, as the controller manager does.
+func (w *world) publishCA() {
+	root := &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "kube-root-ca.crt"},
+		Data:       map[string]string{"ca.crt": string(clients{w: w}.Bundle().Secrets().Certs.K8s.Crt)},
+	}
+	if w.Kube.Tracker().Add(root) != nil {
+		w.must(w.Kube.Tracker().Update(corev1.SchemeGroupVersion.WithResource("configmaps"), root, root.Namespace))
+	}
+}
+
+// restartPods does what the controller manager and the user do for a rotation of the Kubernetes CA.
+func (w *world) restartPods() {
+	w.publishCA()
+	if r, _ := w.operation().OperationRecord(); r.Rotation == v1alpha1.RotationRestarted && w.operation().Spec.Confirm == "" {
+		w.elsewhere(func() { w.change(func(op *v1alpha1.TalosOperation) { op.Spec.Confirm = string(op.GetUID()) }) })
 	}
 }
 
@@ -113,22 +135,44 @@ func TestRotationWaits(t *testing.T) {
 	}
 }
 
-// TestPartialRotationIsResumed: half of the machines know another authority, so there is only forward, whoever asks for it.
-func TestPartialRotationIsResumed(t *testing.T) {
-	w := newWorld(t, 3, rotatesCA("Talos"))
-	before, _ := withPKI(t, w)
-	w.until("it has begun", func(*v1alpha1.TalosOperation) bool { return (clients{w: w}).Bundle().Rotation() != nil })
-	w.change(func(op *v1alpha1.TalosOperation) { op.Spec.Cancel = true })
-	for range 3 {
-		w.pass()
+func TestRotationCanBeCanceledUntilTheSwap(t *testing.T) {
+	for phase, want := range map[pki.RotationPhase]v1alpha1.OperationPhase{
+		pki.RotationAccept: v1alpha1.OperationCancelled, pki.RotationSwap: v1alpha1.OperationSucceeded,
+	} {
+		w := newWorld(t, 3, rotatesCA("Talos"))
+		before, _ := withPKI(t, w)
+		w.reachPhase(phase)
+		w.change(func(op *v1alpha1.TalosOperation) { op.Spec.Cancel = true })
+		w.until("it has ended", func(op *v1alpha1.TalosOperation) bool { w.takeOn(); return op.Status.Phase == want })
+		b, label := (clients{w: w}).Bundle(), w.cluster().GetAnnotations()[v1alpha1.AnnotationRotation]
+		if bytes.Equal(b.OSCA(), before) != (want == v1alpha1.OperationCancelled) || b.Rotation() != nil || label != "" {
+			t.Errorf("a cancellation in phase %s left the wrong CA, or the rotation %v with the label %q", phase, b.Rotation(), label)
+		}
 	}
-	if r := (clients{w: w}).Bundle().Rotation(); r.Phase != pki.RotationAccept {
-		t.Errorf("no machine has taken it on, and it is a %v", r)
+}
+
+func TestKubernetesRotationRestartsPodsBeforeTheDrop(t *testing.T) {
+	w := newWorld(t, 3, rotatesCA("Kubernetes"))
+	withPKI(t, w)
+	w.must(w.Kube.Tracker().Add(&appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "cilium"}}))
+	w.reachPhase(pki.RotationSwap)
+	w.must(w.Kube.Tracker().Delete(corev1.SchemeGroupVersion.WithResource("configmaps"), metav1.NamespaceSystem, "kube-root-ca.crt"))
+	want := func(isRestarted bool, message string) {
+		t.Helper()
+		for range 5 {
+			w.pass()
+		}
+		d, err := w.Kube.AppsV1().DaemonSets(metav1.NamespaceSystem).Get(t.Context(), "cilium", metav1.GetOptions{})
+		w.must(err)
+		status, phase := fmt.Sprintf("%+v", w.operation().Status), clients{w: w}.Bundle().Rotation().Phase
+		if (len(d.Spec.Template.Annotations) > 0) != isRestarted || phase != pki.RotationSwap || !strings.Contains(status, message) {
+			t.Fatalf("got phase %s, the annotations %v and %s, want %q", phase, d.Spec.Template.Annotations, status, message)
+		}
 	}
+	want(false, "until the ConfigMap kube-root-ca.crt has the new CA")
+	w.publishCA()
+	want(true, "set spec.confirm")
 	w.rotated()
-	if b := (clients{w: w}).Bundle(); bytes.Equal(b.OSCA(), before) || b.Rotation() != nil {
-		t.Errorf("it ended as %v", b.Rotation())
-	}
 }
 
 // reachPhase runs a rotation until the PKI is in a phase, and then gives that phase to every machine.

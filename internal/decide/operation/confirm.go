@@ -21,8 +21,8 @@ func CheckConfirmed(confirmation, uid string) *guard.Refusal {
 		"The value of spec.confirm belongs to another operation, so nothing was changed")
 }
 
-// RefuseCancel returns the refusal for the cancellation of a CA rotation that has started. Some machines may already need the new CA.
+// RefuseCancel returns the refusal for the cancellation of a CA rotation after phase Accept. Some machines may already need the new CA.
 func RefuseCancel(name string) *guard.Refusal {
 	return guard.Refuse(reasons.NotCancelable, "To keep the cluster in its current phase, set spec.paused to true. Other operations can "+
-		"run meanwhile", "TalosOperation %s has started a CA rotation, which cannot be canceled", name)
+		"run meanwhile", "TalosOperation %s has started phase Swap of a CA rotation, so it cannot be canceled", name)
 }

@@ -41,22 +41,25 @@ type Rotation struct {
 	Unverified bool
 	// Unpublished explains why the connection Secret has no credentials for the new CA yet, or is empty.
 	Unpublished string
-	// Stopped is true if the user has canceled the rotation. It has an effect only before the first phase.
+	// Stopped is true if the user has canceled the rotation. It has an effect only before the first phase; see CanRevert for phase Accept.
 	Stopped bool
+	// Pods is the state of the clients inside the cluster. It matters only in phase Swap of the Kubernetes CA.
+	Pods Pods
 }
 
 // Steps lists the phases for the plan, including the action that users of copied credentials must take in each phase.
 func (r Rotation) Steps() []string {
 	credentials, pods := "talosconfig", ""
-	if r.Of == "Kubernetes" {
-		credentials, pods = "kubeconfig", " Pods that read the CA only at startup need a restart at the end of this phase."
+	if r.Of == kubernetes {
+		credentials, pods = "kubeconfig", ". Pods lose the API until they restart. The provider restarts those in kube-system, and waits "+
+			"until you confirm that you have restarted the others"
 	}
 	return []string{
 		"generate and store a new CA",
-		fmt.Sprintf("phase Accept: every machine trusts both CAs.%s Replace each copied %s from the connection Secret in this phase, "+
-			"because earlier copies stop working in phase Swap", pods, credentials),
+		fmt.Sprintf("phase Accept: every machine trusts both CAs. Replace each copied %s from the connection Secret in this phase, "+
+			"because earlier copies stop working in phase Swap", credentials),
 		fmt.Sprintf("phase Swap: every machine serves certificates signed by the new CA. Replace each copied %s again in this phase, "+
-			"because copies from phase Accept stop working in phase Drop", credentials),
+			"because copies from phase Accept stop working in phase Drop%s", credentials, pods),
 		"phase Drop: every machine stops trusting the old CA",
 		"discard the old CA after every machine has phase Drop on its disk",
 	}
@@ -73,7 +76,7 @@ func Validate(f facts.Cluster, r Rotation, others []facts.Operation) *guard.Refu
 	case r.Of == Etcd:
 		return guard.Refuse(reasons.NotOffered, "Create a new cluster if you need a different etcd CA",
 			"Talos does not support rotating the etcd CA")
-	case f.SelfManaged && r.Of == "Kubernetes":
+	case f.SelfManaged && r.Of == kubernetes:
 		return guard.SelfManaged(f.Name, "a rotation of the Kubernetes CA", guard.HandOverAdvice)
 	case r.UserCredentials && r.Of == "Talos":
 		return guard.Refuse(
@@ -139,6 +142,9 @@ func Next(f facts.Cluster, r Rotation) step.Decision {
 	if m, repeats := NeedsAcceptAgain(f, r); repeats {
 		return step.NewTarget(f, all[0]).Act(step.Rotate, "%s may have booted without the new CA. Repeating phase Accept", m.Name)
 	}
+	if r.needsRestart(f) {
+		return step.NewTarget(f, all[0]).Act(step.Rotate, "Restarting the workloads in kube-system, so that they load the new CA")
+	}
 	for _, m := range all {
 		if d := r.awaitMachine(f, m); d != nil {
 			return d
@@ -147,6 +153,9 @@ func Next(f facts.Cluster, r Rotation) step.Decision {
 	if r.Phase != "" && r.Unpublished != "" { // Clients need the new CA before the next phase, or they would not trust the machines.
 		return wait("Phase %s: waiting until the connection Secret has the credentials for this phase (%s). If the Secret is not "+
 			"updated, check the conditions of TalosCluster %s", r.Phase, r.Unpublished, f.Name)
+	}
+	if d := r.awaitPods(); d != nil {
+		return d
 	}
 	return step.NewTarget(f, all[0]).Act(step.Rotate, "Every machine is ready for the next phase of the rotation")
 }

@@ -67,11 +67,11 @@ func TestScenarios(t *testing.T) {
 	})
 }
 
-// TestSteps checks that the plan asks for new copies of the right credentials in phases Accept and Swap, and for pod restarts in Accept.
+// TestSteps checks that the plan asks for new copies of the right credentials in phases Accept and Swap, and for pod restarts in Swap.
 func TestSteps(t *testing.T) {
 	for of, want := range map[string][]string{
 		"Talos":      {"phase Accept: talosconfig", "phase Swap: talosconfig"},
-		"Kubernetes": {"phase Accept: kubeconfig", "phase Accept: restart", "phase Swap: kubeconfig"},
+		"Kubernetes": {"phase Accept: kubeconfig", "phase Swap: kubeconfig", "phase Swap: restart"},
 	} {
 		var got []string
 		for _, s := range (Rotation{Of: of}).Steps() {

@@ -23,7 +23,8 @@ func TestUnknown(t *testing.T) {
 					for _, m := range f.Machines {
 						progress[m.ID] = Progress{Running: facts.Of(phase), Disk: facts.Of(disk)}
 					}
-					all = append(all, Rotation{Of: "Talos", Phase: phase, Progress: progress})
+					all = append(all, Rotation{Of: "Talos", Phase: phase, Progress: progress},
+						Rotation{Of: "Kubernetes", Phase: phase, Progress: progress, Pods: Pods{HasNewCA: facts.Of(disk == "")}})
 				}
 				all = append(all, Rotation{Of: "Kubernetes", Phase: phase})
 			}

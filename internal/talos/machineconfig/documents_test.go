@@ -106,7 +106,7 @@ func TestDocumentsKeepProtectedFields(t *testing.T) {
 	for patch, want := range map[string]string{
 		document + "DiscoveryIdentityConfig\nclusterID: AAAA\n":             "it must not change DiscoveryIdentityConfig",
 		document + "KubeClusterConfig\nendpoint: https://192.0.2.99:6443\n": "it must not change KubeClusterConfig (set endpoint instead)",
-		document + "KubeEtcdEncryptionConfig\n$patch: delete\n":             "it must not change cluster.secretboxEncryptionSecret",
+		document + "KubeEtcdEncryptionConfig\n$patch: delete\n":             "etcd encryption config is required",
 		document + "KubeServiceAccountConfig\n$patch: delete\n":             "it must not change cluster.serviceAccount",
 		document + "KubeAPIServerCAConfig\n$patch: delete\n":                "it must not change cluster.ca",
 		"machine: {kubelet: {extraArgs: {max-pods: '200'}}}":                "kubelet config is already set",
@@ -132,6 +132,44 @@ func TestOldSecretsStayReadable(t *testing.T) {
 	for at := range got {
 		if strings.HasPrefix(at, "KubeEtcdEncryptionConfig") {
 			t.Errorf("%s is set", at)
+		}
+	}
+}
+
+func TestEncryptionKeyRotation(t *testing.T) {
+	original := "{name: key2, secret: " + testBundle(t).Secrets().Secrets.SecretboxEncryptionSecret + "}"
+	const next = "{name: key3, secret: MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=}"
+	input := func(provider, keys string, running *Config, retired ...string) Input {
+		const kind = "apiVersion: v1alpha1\nkind: KubeEtcdEncryptionConfig\n"
+		return testInput(t, inDocuments(func(in *Input) {
+			in.Running, in.RetiredKeys, in.Patches = running, retired, patches(kind+"$patch: delete\n",
+				kind+"config: {resources: [{resources: [secrets], providers: [{"+provider+": {keys: ["+keys+"]}}, {identity: {}}]}]}")
+		}))
+	}
+	build := func(in Input) *Config {
+		c, err := Build(in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return c
+	}
+	first := build(testInput(t, inDocuments(func(*Input) {})))
+	added := build(input("secretbox", original+", "+next, first))
+	promoted := build(input("secretbox", next+", "+original, added))
+	retired := build(input("secretbox", next, promoted, "key2"))
+	build(input("secretbox", next, nil, "key2")) // A new control plane.
+	withoutPatches := input("secretbox", next, retired, "key2")
+	withoutPatches.Patches = nil
+	for want, in := range map[string]Input{
+		"key2 has another name or provider":     input("secretbox", strings.Replace(original, "key2", "key1", 1), nil, "key2"),
+		"has another name or provider":          input("aescbc", original, first),
+		"the first key is new":                  input("secretbox", next+", "+original, first),
+		"add its name to retiredEncryptionKeys": input("secretbox", next, promoted),
+		"still encrypts new Secrets":            input("secretbox", next, added, "key2"),
+		"key3 is missing or has another value":  withoutPatches,
+	} {
+		if _, err := Build(in); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 }

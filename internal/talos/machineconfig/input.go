@@ -57,6 +57,8 @@ type Input struct {
 	NodeTaints []Taint
 	// JoinTaint is an additional taint with which the Node of either role registers, or nil.
 	JoinTaint *Taint
+	// RetiredKeys names the keys for the encryption of Secrets that patches may remove.
+	RetiredKeys []string
 	// Patches lists the patches in the order in which they apply.
 	Patches []Patch
 	// Running is the running configuration, or nil if the machine has none. Kubernetes is not downgraded from the running version, with one

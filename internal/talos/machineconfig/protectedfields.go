@@ -103,10 +103,6 @@ func (in *Input) controlPlaneProtectedFields(c coreconfig.Provider) []protectedF
 			name: "cluster.serviceAccount", document: k8s.KubeServiceAccountConfig,
 			changed: account == nil || !bytes.Equal(account.IssuingKey().Key, s.Certs.K8sServiceAccount.Key),
 		},
-		{
-			name: "cluster.secretboxEncryptionSecret", document: k8s.KubeEtcdEncryptionConfig,
-			changed: !hasEncryptionSecret(c, s.Secrets.SecretboxEncryptionSecret),
-		},
 	}
 }
 
@@ -138,17 +134,6 @@ func normalizeEndpoint(endpoint string) string {
 		return u.String()
 	}
 	return endpoint
-}
-
-// hasEncryptionSecret reports whether the API server can still decrypt data that was encrypted with the given secret.
-func hasEncryptionSecret(c config.Config, secret string) bool {
-	own := c.K8sEtcdEncryptionConfig()
-	if own == nil {
-		return c.Cluster().SecretboxEncryptionSecret() == secret
-	}
-	found := false
-	doctree.WalkLeaves(doctree.Normalize(own.EtcdEncryptionConfig()), nil, func(_ doctree.Path, v any) { found = found || v == secret })
-	return found
 }
 
 // isSameKeyPair reports whether a certificate and key in the configuration equal those in the cluster PKI.

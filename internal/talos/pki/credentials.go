@@ -3,12 +3,10 @@ package pki
 import (
 	stdx509 "crypto/x509"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/siderolabs/crypto/x509"
-	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
 	"github.com/siderolabs/talos/pkg/machinery/role"
 	"go.yaml.in/yaml/v4"
 )
@@ -18,26 +16,52 @@ var adminRoles = []string{string(role.Admin)}
 
 // TalosClient issues a Talos API client certificate with the given roles that expires ttl after now. All results are PEM-encoded.
 func (b *Bundle) TalosClient(roles []string, ttl time.Duration, now time.Time) (ca, crt, key []byte, err error) {
-	set, unknown := role.Parse(roles)
-	if len(unknown) > 0 || len(set.Strings()) == 0 {
-		return nil, nil, nil, fmt.Errorf("cannot issue a client certificate for the Talos API: roles %q are empty or include an unknown "+
-			"role", roles)
-	}
-	pair, err := secrets.NewAdminCertificateAndKey(now.Add(-backdate), b.issuingCA(TalosCA), set, ttl+backdate)
-	if err != nil {
-		return nil, nil, nil, fmt.Errorf("cannot issue a client certificate for the Talos API: %w", err)
-	}
-	return b.OSCA(), pair.Crt, pair.Key, nil
+	return b.talosClient(User{Groups: roles}, ttl, now)
 }
+
+func (b *Bundle) talosClient(u User, ttl time.Duration, now time.Time) (ca, crt, key []byte, err error) {
+	set, unknown := role.Parse(u.Groups)
+	if u.Groups = set.Strings(); len(unknown) > 0 || len(u.Groups) == 0 {
+		return nil, nil, nil, fmt.Errorf("cannot issue a client certificate for the Talos API: the roles are empty, or these are unknown: %q", unknown)
+	}
+	pair, err := b.issue(TalosCA, u, ttl, now)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	return b.OSCA(), pair.CrtPEM, pair.KeyPEM, nil
+}
+
+// issue returns a client certificate that expires ttl after now.
+func (b *Bundle) issue(of CAKind, u User, ttl time.Duration, now time.Time) (*x509.KeyPair, error) {
+	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(b.issuingCA(of))
+	if err != nil {
+		return nil, fmt.Errorf("cannot issue a client certificate for the %s API: the cluster CA is invalid", of)
+	}
+	pair, err := x509.NewKeyPair(ca,
+		x509.CommonName(u.Name),
+		x509.Organization(u.Groups...),
+		x509.NotBefore(now.Add(-backdate)),
+		x509.NotAfter(now.Add(ttl)),
+		x509.KeyUsage(stdx509.KeyUsageDigitalSignature),
+		x509.ExtKeyUsage([]stdx509.ExtKeyUsage{stdx509.ExtKeyUsageClientAuth}),
+	)
+	if err != nil {
+		return nil, fmt.Errorf("cannot issue a client certificate for the %s API: %w", of, err)
+	}
+	return pair, nil
+}
+
+// IssuedAt returns when a client certificate was issued, to the second.
+func IssuedAt(c *stdx509.Certificate) time.Time { return c.NotBefore.Add(backdate) }
 
 // Talosconfig returns a talosconfig with an admin certificate that expires ttl after now.
 func (b *Bundle) Talosconfig(name string, endpoints []string, ttl time.Duration, now time.Time) ([]byte, error) {
-	return b.TalosconfigFor(adminRoles, name, endpoints, ttl, now)
+	return b.TalosconfigFor(User{Groups: adminRoles}, name, endpoints, ttl, now)
 }
 
-// TalosconfigFor is like Talosconfig for a client with the given roles.
-func (b *Bundle) TalosconfigFor(roles []string, name string, endpoints []string, ttl time.Duration, now time.Time) ([]byte, error) {
-	ca, crt, key, err := b.TalosClient(roles, ttl, now)
+// TalosconfigFor is like Talosconfig for the given user, whose groups are Talos roles.
+func (b *Bundle) TalosconfigFor(u User, name string, endpoints []string, ttl time.Duration, now time.Time) ([]byte, error) {
+	ca, crt, key, err := b.talosClient(u, ttl, now)
 	if err != nil {
 		return nil, err
 	}
@@ -52,12 +76,12 @@ func (b *Bundle) TalosconfigFor(roles []string, name string, endpoints []string,
 	})
 }
 
-// Kubeconfig returns a kubeconfig with an admin certificate that expires ttl after now.
+// Kubeconfig returns a kubeconfig for the provider itself. Its group needs no role binding, so it cannot be revoked or locked out.
 func (b *Bundle) Kubeconfig(name, endpoint string, ttl time.Duration, now time.Time) ([]byte, error) {
 	return b.KubeconfigFor(User{Name: "admin", Groups: []string{"system:masters"}}, name, endpoint, ttl, now)
 }
 
-// A User is the identity in a client certificate for the Kubernetes API.
+// A User is the identity in a client certificate.
 type User struct {
 	Name   string
 	Groups []string
@@ -65,20 +89,9 @@ type User struct {
 
 // KubeconfigFor is like Kubeconfig for the given user.
 func (b *Bundle) KubeconfigFor(u User, name, endpoint string, ttl time.Duration, now time.Time) ([]byte, error) {
-	ca, err := x509.NewCertificateAuthorityFromCertificateAndKey(b.issuingCA(KubernetesCA))
+	pair, err := b.issue(KubernetesCA, u, ttl, now)
 	if err != nil {
-		return nil, errors.New("cannot issue a client certificate for the Kubernetes API: the cluster CA is invalid")
-	}
-	pair, err := x509.NewKeyPair(ca,
-		x509.CommonName(u.Name),
-		x509.Organization(u.Groups...),
-		x509.NotBefore(now.Add(-backdate)),
-		x509.NotAfter(now.Add(ttl)),
-		x509.KeyUsage(stdx509.KeyUsageDigitalSignature|stdx509.KeyUsageKeyEncipherment),
-		x509.ExtKeyUsage([]stdx509.ExtKeyUsage{stdx509.ExtKeyUsageClientAuth}),
-	)
-	if err != nil {
-		return nil, fmt.Errorf("cannot issue a client certificate for the Kubernetes API: %w", err)
+		return nil, err
 	}
 	user := u.Name + "@" + name
 	named := func(name, kind string, what map[string]any) []any {

@@ -46,10 +46,15 @@ type Rotation struct {
 	CA *cryptox509.PEMEncodedCertificateAndKey `yaml:"ca"`
 	// Verified is true if the phase started only after every machine had the previous phase on its disk.
 	Verified bool `yaml:"verified"`
+	// Repeated is true if the rotation has returned from phase Swap to phase Accept.
+	Repeated bool `yaml:"repeated,omitempty"`
 }
 
 // IsUnverified reports whether a machine may still boot with a configuration that does not trust the CA that now issues certificates.
 func (r *Rotation) IsUnverified() bool { return !r.Verified && r.Phase != RotationAccept }
+
+// HasSwapped reports whether machines may have served certificates from the new CA.
+func (r *Rotation) HasSwapped() bool { return r.Phase != RotationAccept || r.Repeated }
 
 // String returns the rotated CA and the phase, without the key.
 func (r *Rotation) String() string { return fmt.Sprintf("rotation of %s in phase %q", r.Of, r.Phase) }

@@ -164,6 +164,7 @@ var confirmStories = []story{
 		name: "RotationNotCancelable", told: refusal, ends: succeeded("weekly"),
 		begin: func(w *world) {
 			startRotation(w)
+			w.await("phase Swap has started", func(w *world) bool { return w.operation("authority").IsRotationCommitted() })
 			w.editOperation("authority", func(s *v1alpha1.TalosOperationSpec) { s.Cancel = true })
 		},
 		ways: []follow{{words: "set spec.paused to true. Other operations can run meanwhile", do: func(w *world, _ string) {

@@ -359,6 +359,7 @@ func (d rotationModel) ask(w *rotationState, p rotationReconcile) (facts.Cluster
 	if p.unpublished {
 		r.Unpublished = "it has those of the earlier one"
 	}
+	r.Pods.IsRestarted = true // Pods affect no machine.
 	for i := range uint8(maxRotators) {
 		m, id := &w.machines[i], facts.MachineID(ids[i])
 		c := facts.Config{Pending: m.differs, Unverified: m.given, Unreachable: !d.isReachable(w, i)}

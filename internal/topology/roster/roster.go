@@ -82,6 +82,8 @@ func Cluster(s topology.TalosTopologySpec) v1alpha1.TalosClusterParameters {
 		Rollout:       s.Rollout,
 		Credentials:   s.Credentials,
 		Snapshots:     s.Snapshots,
+
+		RetiredEncryptionKeys: s.RetiredEncryptionKeys,
 	}
 }
 

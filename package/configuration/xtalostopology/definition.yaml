@@ -1289,6 +1289,16 @@ spec:
                       minItems: 1
                       type: array
                       x-kubernetes-list-type: set
+                    lifetime:
+                      description: |-
+                        Lifetime is how long each copy of the credentials is valid, from 10m to 2160h. The provider renews the Secret after half of that
+                        time. Default: 2160h (90 days).
+                      maxLength: 32
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be a duration from 10m to 2160h, such as 8h
+                        rule: duration(self) >= duration('10m') && duration(self)
+                          <= duration('2160h')
                     name:
                       description: Name identifies the credentials. The provider publishes
                         them in the Secret <cluster>-<name>-credentials. Required.
@@ -2494,6 +2504,16 @@ spec:
                     type: string
                 type: object
                 x-kubernetes-map-type: atomic
+              retiredEncryptionKeys:
+                description: |-
+                  RetiredEncryptionKeys names the keys for the encryption of Kubernetes Secrets that a patch may remove, such as the original key2.
+                  Add a name only after you have rewritten all Secrets with another key. At most 16 entries.
+                items:
+                  maxLength: 253
+                  type: string
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: set
               rollout:
                 default: {}
                 description: |-

@@ -9,7 +9,11 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -85,9 +89,42 @@ func (s *sweep) asks(ctx context.Context, turn int) error {
 func (s *sweep) rotated(ctx context.Context, a request) error {
 	a.answers.Note(s.asks(ctx, a.answers.Asked))
 	if err := s.succeeded(ctx); err != nil {
-		return errors.Join(err, s.retry(ctx))
+		return errors.Join(err, s.retry(ctx), s.confirmRestarts(ctx))
 	}
 	return s.serves(ctx, declared, workers)
+}
+
+// confirmRestarts confirms a rotation that waits for that, after it has checked that a restarted pod would reach the API.
+func (s *sweep) confirmRestarts(ctx context.Context) error {
+	op := &v1alpha1.TalosOperation{}
+	if err := s.kube.Get(ctx, client.ObjectKey{Namespace: namespace, Name: s.operation()}, op); err != nil {
+		return err
+	}
+	if r, err := op.OperationRecord(); r.Rotation != v1alpha1.RotationRestarted || op.Spec.Confirm != "" {
+		return err
+	}
+	if err := s.askAsPod(ctx); err != nil {
+		return err
+	}
+	return s.kube.Patch(ctx, op, client.RawPatch(types.MergePatchType, op.ConfirmationPatch()))
+}
+
+// askAsPod asks the API with a client that trusts only the ConfigMap kube-root-ca.crt.
+func (s *sweep) askAsPod(ctx context.Context) error {
+	root, err := s.nodes.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, "kube-root-ca.crt", metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	pod, err := kubernetes.NewForConfig(&rest.Config{
+		Host: "https://" + s.behind(), TLSClientConfig: rest.TLSClientConfig{CAData: []byte(root.Data["ca.crt"])},
+	})
+	if err != nil {
+		return err
+	}
+	if err = pod.RESTClient().Get().AbsPath("/version").Do(ctx).Error(); kerrors.IsUnauthorized(err) {
+		return nil // The client has verified the server, and has no token.
+	}
+	return err
 }
 
 // retry does what machines say that went back to their earlier configurations. A real API server can take longer to restart than they wait,
@@ -145,7 +182,7 @@ func (s *sweep) replaced(call func(context.Context, map[string][]byte) error) fu
 // checkKubernetesRotation checks the result of a Kubernetes CA rotation, and that every worker completed the last phase before any control
 // plane did.
 func (s *sweep) checkKubernetesRotation(ctx context.Context, a request) error {
-	if err := s.replaced(s.askKubernetes)(ctx, a); err != nil {
+	if err := errors.Join(s.replaced(s.askKubernetes)(ctx, a), s.askAsPod(ctx)); err != nil {
 		return err
 	}
 	all, err := s.machines(ctx)
@@ -227,9 +264,12 @@ func (s *sweep) renewed(ctx context.Context, a request) error {
 	return s.serves(ctx, declared, workers)
 }
 
-// onlyPublished wants the new credentials to work, those from before as well, and nothing to have been sent to any machine.
+// onlyPublished checks that the new credentials and the earlier talosconfig work, the earlier kubeconfig is revoked, and no machine changed.
 func (s *sweep) onlyPublished(ctx context.Context, a request) error {
+	if err := s.askKubernetes(ctx, a.credentials); !kerrors.IsForbidden(err) {
+		return errors.Join(errors.New("the earlier kubeconfig was not refused"), err)
+	}
 	return errors.Join(
-		s.answered(ctx), s.askTalos(ctx, a.credentials), s.askKubernetes(ctx, a.credentials), probe.Untouched(ctx, s.lab.Fleet, "", a.From),
+		s.answered(ctx), s.askTalos(ctx, a.credentials), probe.Untouched(ctx, s.lab.Fleet, "", a.From),
 	)
 }

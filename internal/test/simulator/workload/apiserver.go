@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -93,7 +94,19 @@ func (c *Cluster) SetAPIServers(specs []APIServer) {
 		s.spec = spec
 		s.etcd.set(spec.Etcd)
 	}
+	c.followRootCA(specs)
 	c.follow()
+}
+
+// followRootCA restarts the controller manager when all control planes issue certificates from another CA. Talos gives it only that CA.
+func (c *Cluster) followRootCA(specs []APIServer) {
+	differs := func(s APIServer) bool { return s.Issuing == nil || !bytes.Equal(s.Issuing.Crt, specs[0].Issuing.Crt) }
+	if len(specs) == 0 || slices.ContainsFunc(specs, differs) || bytes.Equal(c.rootCA, specs[0].Issuing.Crt) {
+		return
+	}
+	if c.rootCA = specs[0].Issuing.Crt; c.lost != nil {
+		c.lost()
+	}
 }
 
 // Crashes reports whether the API server of that name ends whenever it is started.

@@ -85,6 +85,7 @@ type Cluster struct {
 	servers    map[string]*apiServer // by name
 	schedulers map[string]*scheduler // by the name of the Node
 	frontends  frontends
+	rootCA     []byte             // The CA that the controller manager publishes to pods.
 	lost       context.CancelFunc // ends the session with the last API server; nil if there is none
 	session    *session           // nil while the API is down
 }
@@ -113,7 +114,7 @@ func New(o Options) (*Cluster, error) {
 	c := &Cluster{
 		o: o, clock: newClock(o.Scale, o.Still), log: o.Log, local: local,
 		nodes: map[string]kubelet{}, servers: map[string]*apiServer{}, frontends: frontends{}, wake: make(chan struct{}, 1),
-		schedulers: map[string]*scheduler{},
+		schedulers: map[string]*scheduler{}, rootCA: o.PKI.Kubernetes.Crt,
 	}
 	if err := c.makeClients(); err != nil {
 		local.Release()

@@ -133,12 +133,16 @@ func (c *Cluster) run(ctx context.Context) (err error) {
 }
 
 func (c *Cluster) startControllerManager() (*labkube.Process, error) {
+	c.mu.Lock()
+	pki := c.pki()
+	pki.CA.Cert = c.rootCA
+	c.mu.Unlock()
 	return labkube.StartControllerManager(labkube.ControllerManagerOptions{
 		Binary:      c.o.Tools.ControllerManager,
 		Dir:         c.o.Dir,
 		Config:      c.config,
 		Controllers: controllers,
-		PKI:         c.pki(),
+		PKI:         pki,
 		Args: []string{
 			"--cluster-cidr=" + strings.Join(c.o.PodSubnets, ","),
 			"--node-monitor-grace-period=" + c.clock.notReady().String(),

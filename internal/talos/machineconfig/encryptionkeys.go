@@ -1,0 +1,112 @@
+package machineconfig
+
+import (
+	"fmt"
+	"slices"
+
+	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
+
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
+)
+
+// An encryptionKey encrypts Kubernetes Secrets in etcd. Each stored value names its provider and its key, so both must stay the same.
+type encryptionKey struct{ provider, name, secret string }
+
+// plainText stands for the provider that encrypts nothing.
+var plainText = encryptionKey{provider: "identity"}
+
+// encryptionKeys returns the keys that can read Secrets. The first one also writes them.
+func encryptionKeys(all []doctree.Document) []encryptionKey {
+	var keys []encryptionKey
+	if d := doctree.Find(all, k8s.KubeEtcdEncryptionConfig); d != nil {
+		return documentKeys(d)
+	}
+	for _, k := range []encryptionKey{{provider: "secretbox", name: "key2"}, {provider: "aescbc", name: "key1"}} {
+		if k.secret = doctree.StringAt(doctree.Find(all, doctree.Main), "cluster", k.provider+"EncryptionSecret"); k.secret != "" {
+			keys = append(keys, k)
+		}
+	}
+	return append(keys, plainText)
+}
+
+func listAt(v any, path ...string) []any {
+	list, _ := doctree.ValueAt(v, path...).([]any)
+	return list
+}
+
+// documentKeys returns the keys of all entries of an encryption configuration that cover Secrets.
+func documentKeys(d map[string]any) (keys []encryptionKey) {
+	coversSecrets := func(v any) bool { return v == "secrets" || v == "*." || v == "*.*" }
+	for _, entry := range listAt(d, "config", "resources") {
+		if !slices.ContainsFunc(listAt(entry, "resources"), coversSecrets) {
+			continue
+		}
+		for _, p := range listAt(entry, "providers") {
+			keys = append(keys, providerKeys(p)...)
+		}
+	}
+	return keys
+}
+
+func providerKeys(p any) (keys []encryptionKey) {
+	if p == nil { // Parsing has removed the empty map of the identity provider.
+		return []encryptionKey{plainText}
+	}
+	if name := doctree.ValueAt(p, "kms", "name"); name != nil {
+		return []encryptionKey{{provider: "kms", name: fmt.Sprint(name)}}
+	}
+	for _, provider := range []string{"secretbox", "aescbc", "aesgcm"} {
+		for _, k := range listAt(p, provider, "keys") {
+			keys = append(keys, encryptionKey{provider, fmt.Sprint(doctree.ValueAt(k, "name")), fmt.Sprint(doctree.ValueAt(k, "secret"))})
+		}
+	}
+	return keys
+}
+
+func encryptionKeysOf(c coreconfig.Provider) []encryptionKey {
+	data, _ := encode(c) // Each patch has been checked with an encoding.
+	all, _ := doctree.Parse(data)
+	return encryptionKeys(all)
+}
+
+// checkEncryptionKeys returns an error if the API server could no longer read its Secrets. A rotation adds a key, then makes it the first
+// one, and then retires the old one.
+func (in *Input) checkEncryptionKeys(generated, patched coreconfig.Provider) error {
+	if in.Role != RoleControlPlane || (len(in.Patches) == 0 && in.Running == nil) {
+		return nil
+	}
+	have, want := encryptionKeysOf(generated), encryptionKeysOf(patched)
+	if in.Running != nil {
+		if running := encryptionKeys(in.Running.raw()); !slices.Equal(running, []encryptionKey{plainText}) {
+			have = running
+		}
+	}
+	problem := in.lostKey(have, want)
+	if problem == "" && in.Running != nil && len(want) > 0 && !slices.Contains(have, want[0]) {
+		problem = "the first key is new, so other API servers could not read what this one writes. Add it as the last key first, and wait " +
+			"until that is rolled out"
+	}
+	if problem == "" {
+		return nil
+	}
+	return &PatchError{Name: "the patches for the encryption of Secrets", Problem: problem}
+}
+
+// lostKey describes a key that the API server has and would lose, or returns an empty string.
+func (in *Input) lostKey(have, want []encryptionKey) string {
+	for i, k := range have {
+		switch {
+		case k == plainText || slices.Contains(want, k):
+		case k.secret != "" && slices.ContainsFunc(want, func(o encryptionKey) bool { return o.secret == k.secret }):
+			return fmt.Sprintf("the %s key %s has another name or provider, so existing Secrets would be unreadable", k.provider, k.name)
+		case !slices.Contains(in.RetiredKeys, k.name):
+			return fmt.Sprintf("the %s key %s is missing or has another value, so existing Secrets would be unreadable. If you have "+
+				"rewritten all of them with another key, add its name to retiredEncryptionKeys", k.provider, k.name)
+		case i == 0 && in.Running != nil:
+			return fmt.Sprintf("the %s key %s still encrypts new Secrets. Make another key the first one, wait until that is rolled out, "+
+				"and rewrite all Secrets", k.provider, k.name)
+		}
+	}
+	return ""
+}
