@@ -160,6 +160,10 @@ const (
 	// LabelCluster on Secrets and Leases names the TalosCluster that they belong to.
 	LabelCluster = Group + "/cluster"
 
+	// LabelPatchValues with the value true on a Secret allows patches to use its keys in secretVars. Users who can edit patches can then
+	// read those keys from their machines.
+	LabelPatchValues = Group + "/patch-values"
+
 	// LabelAutomatic marks the TalosOperation of a snapshot that the provider has requested. The retention count of the cluster applies.
 	LabelAutomatic = Group + "/automatic"
 

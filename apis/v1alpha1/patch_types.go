@@ -60,8 +60,9 @@ type ConfigPatch struct {
 	// +optional
 	Substitute bool `json:"substitute,omitempty"`
 
-	// SecretVars defines variables of this patch whose values are in Secrets in the same namespace, and implies substitute. Such a value is
-	// always a string, and is never shown. It takes precedence over vars. At most 16 entries.
+	// SecretVars defines variables of this patch whose values are in Secrets in the same namespace, and implies substitute. Each Secret needs
+	// the label ichor.maesh.dev/patch-values: "true". A value is always a string, is never shown, and takes precedence over vars. At most 16
+	// entries.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=16
 	SecretVars map[string]xpv2.LocalSecretKeySelector `json:"secretVars,omitempty"`
@@ -70,7 +71,7 @@ type ConfigPatch struct {
 // Substitutes reports whether the variables in the patch are replaced.
 func (p ConfigPatch) Substitutes() bool { return p.Substitute || len(p.SecretVars) > 0 }
 
-// SecretKeys returns the Secret keys that the patch needs.
+// SecretKeys returns the Secret keys that the patch needs, first the one in secretKeyRef.
 func (p ConfigPatch) SecretKeys() []xpv2.LocalSecretKeySelector {
 	var all []xpv2.LocalSecretKeySelector
 	if p.SecretKeyRef != nil {

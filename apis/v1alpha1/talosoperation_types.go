@@ -26,7 +26,7 @@ const (
 	// OperationReinstall installs and rejoins former cluster members that are in maintenance mode, for example after a disk replacement. The
 	// plan names the disk that is overwritten.
 	OperationReinstall OperationKind = "Reinstall"
-	// OperationRenewCredentials reissues the published kubeconfig and talosconfig. Earlier credentials stay valid until they expire.
+	// OperationRenewCredentials reissues the published kubeconfig and talosconfig. It revokes the earlier kubeconfigs.
 	OperationRenewCredentials OperationKind = "RenewCredentials"
 	// OperationRotateCA replaces the CA of the Talos API or the Kubernetes API in three phases: Accept, Swap and Drop. The credentials in
 	// the connection Secret work in every phase. Copies must be replaced in phase Accept and again in phase Swap.
@@ -99,7 +99,7 @@ type TalosOperationSpec struct {
 	//
 	//   - EtcdSnapshot: saves an etcd snapshot to the store of the provider config.
 	//   - EtcdRestore: wipes the control plane nodes, except for their configuration, and restores etcd from a snapshot. Requires restore.
-	//   - RenewCredentials: reissues the published kubeconfig and talosconfig. Earlier credentials stay valid until they expire.
+	//   - RenewCredentials: reissues the published kubeconfig and talosconfig. It revokes the earlier kubeconfigs.
 	//   - RotateCA: replaces the Talos or Kubernetes CA in three phases: Accept, Swap and Drop. Requires the field `authority`.
 	Kind OperationKind `json:"kind"`
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	rbacv1 "k8s.io/api/rbac/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
@@ -12,7 +13,6 @@ import (
 	rbacclient "k8s.io/client-go/kubernetes/typed/rbac/v1"
 
 	"github.com/maesh/provider-ichor/internal/spec"
-	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 // GrantAccess binds the groups of a generation in place of the earlier ones, and verifies the result. It needs no lock, because it
@@ -23,29 +23,32 @@ func GrantAccess(ctx context.Context, kube kubernetes.Interface, g spec.Generati
 		return fmt.Errorf("cannot create ClusterRole %s: %w", spec.ClusterReader().Name, err)
 	}
 	for _, b := range g.Bindings() {
-		if err := putBinding(ctx, kube.RbacV1().ClusterRoleBindings(), b); err != nil {
+		stored, err := putBinding(ctx, kube.RbacV1().ClusterRoleBindings(), b)
+		if err == nil && !slices.Equal(stored.Subjects, b.Subjects) {
+			err = errors.New("a webhook has changed its subjects")
+		}
+		if err != nil {
 			return fmt.Errorf("cannot write ClusterRoleBinding %s: %w", b.Name, err)
 		}
 	}
-	bound, err := survey.ReadBindings(ctx, kube)
-	if err == nil && !bound.Grant(g) {
-		return errors.New("another controller or a webhook changes the ClusterRoleBindings of the provider")
-	}
-	return err
+	return nil
 }
 
-func putBinding(ctx context.Context, api rbacclient.ClusterRoleBindingInterface, b *rbacv1.ClusterRoleBinding) error {
+func putBinding(
+	ctx context.Context,
+	api rbacclient.ClusterRoleBindingInterface,
+	b *rbacv1.ClusterRoleBinding,
+) (*rbacv1.ClusterRoleBinding, error) {
 	stored, err := api.Get(ctx, b.Name, metav1.GetOptions{})
 	switch {
 	case err == nil && stored.RoleRef == b.RoleRef:
 		b.ResourceVersion = stored.ResourceVersion
-		_, err = api.Update(ctx, b, metav1.UpdateOptions{})
-		return err
+		return api.Update(ctx, b, metav1.UpdateOptions{})
 	case err == nil: // The role of a binding is immutable.
 		err = api.Delete(ctx, b.Name, metav1.DeleteOptions{})
 	}
 	if err == nil || kerrors.IsNotFound(err) {
-		_, err = api.Create(ctx, b, metav1.CreateOptions{})
+		return api.Create(ctx, b, metav1.CreateOptions{})
 	}
-	return err
+	return nil, err
 }

@@ -111,7 +111,7 @@ func (a *Actor) Do(ctx context.Context, j Job, d step.Act) error {
 	default:
 		j.machine = j.Clients.Session(j.address())
 		defer a.background.after(t.By.String(), j.machine.Close)
-		return a.doMachineStep(ctx, j, t, d)
+		return j.Change.Screen.HideError(a.doMachineStep(ctx, j, t, d))
 	}
 }
 
@@ -119,7 +119,7 @@ func (a *Actor) Do(ctx context.Context, j Job, d step.Act) error {
 func (a *Actor) doMachineStep(ctx context.Context, j Job, t Target, d step.Act) error {
 	switch d.Step {
 	case step.Begin, step.Try, step.Confirm, step.Revert, step.Discard, step.RecordFailure, step.Postpone, step.Stage:
-		return j.Change.Screen.HideError(a.changeConfig(ctx, j, t, d))
+		return a.changeConfig(ctx, j, t, d)
 	case step.InstallTalos:
 		return a.installTalos(ctx, j, d, t, j.machine)
 	case step.UpgradeTalos:

@@ -159,9 +159,9 @@ func (a *Actor) recordInstallResult(ctx context.Context, j Job, t Target, record
 	next, key := phase.Installed, t.By.String()
 	switch class := talos.ClassOf(err); {
 	case class == talos.Rejected:
-		next, record.Why = phase.Reverted, talos.CauseOf(err)
+		next, record.Why = phase.Reverted, j.Change.Screen.Hide(talos.CauseOf(err))
 	case class == talos.Partial: // The outcome depends on the default boot entry, which the next comparison reads.
-		next, record.Why = phase.InstallFailed, talos.CauseOf(err)
+		next, record.Why = phase.InstallFailed, j.Change.Screen.Hide(talos.CauseOf(err))
 	case class == talos.Ambiguous:
 		a.background.Forget(key)
 		return nil

@@ -67,7 +67,10 @@ func TestPersonalCredentials(t *testing.T) {
 	bundle, _ := pki.Sample()
 	data, err := bundle.Marshal()
 	c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "prod"}}
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "prod-talos-pki"}, Data: map[string][]byte{"secrets.yaml": data}}
+	secret := &corev1.Secret{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "prod-talos-pki"},
+		Data:       map[string][]byte{"secrets.yaml": data},
+	}
 	err = errors.Join(err, kube.Create(t.Context(), c), kube.Create(t.Context(), secret))
 	c.Status.AtProvider.CredentialsGeneration = 7
 	if err := errors.Join(err, kube.Status().Update(t.Context(), c)); err != nil {

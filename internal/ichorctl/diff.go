@@ -21,8 +21,6 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/ichorctl/preview"
-	"github.com/maesh/provider-ichor/internal/survey"
-	"github.com/maesh/provider-ichor/internal/validation"
 )
 
 // errDiffers ends a diff that has printed differences and was run with --exit-code.
@@ -159,7 +157,7 @@ func (c *Call) computeDiffs(ctx context.Context, files, against, only []string) 
 		if existing, err = c.readAffectedClusters(ctx, after, only); err != nil {
 			return nil, err
 		}
-		after.StoredSecrets = func(namespace string) validation.SecretLookup { return survey.Secrets(ctx, c.kube, namespace) }
+		after.StoredSecrets = func(key client.ObjectKey, s *corev1.Secret) error { return c.kube.Get(ctx, key, s) }
 	}
 	return compareClusters(ctx, after, existing, only)
 }

@@ -31,7 +31,7 @@ var operationKinds = []struct {
 	{v1alpha1.OperationDefragment, "defragment etcd to free disk space"},
 	{v1alpha1.OperationSnapshot, "take and store an etcd snapshot"},
 	{v1alpha1.OperationRestore, "restore etcd from a snapshot after quorum loss"},
-	{v1alpha1.OperationRenewCredentials, "reissue the kubeconfig and talosconfig"},
+	{v1alpha1.OperationRenewCredentials, "reissue the credentials, and revoke earlier kubeconfigs"},
 	{v1alpha1.OperationRotateCA, "rotate the Talos or Kubernetes CA"},
 }
 

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -30,23 +29,35 @@ type Patch struct {
 
 // Load returns the patch for rendering, with the text from its source. Its secretVars are placeholders that name their sources.
 func (p Patch) Load(data []byte) machineconfig.Patch {
-	loaded, _ := p.LoadSecrets(data, func(ref xpv2.LocalSecretKeySelector) ([]byte, error) {
-		return fmt.Appendf(nil, "(from Secret %s/%s)", ref.Name, ref.Key), nil
-	})
+	loaded := machineconfig.Patch{Name: p.Name, Data: data, Vars: p.Vars, IsSecret: p.SecretKeyRef != nil, SecretVars: map[string][]byte{}}
+	for name, ref := range p.SecretVars {
+		loaded.SecretVars[name] = fmt.Appendf(nil, "(from Secret %s/%s)", ref.Name, ref.Key)
+	}
 	return loaded
 }
 
 // LoadSecrets is like Load, but reads the values of secretVars.
-func (p Patch) LoadSecrets(data []byte, read func(xpv2.LocalSecretKeySelector) ([]byte, error)) (machineconfig.Patch, error) {
-	loaded := machineconfig.Patch{Name: p.Name, Data: data, Vars: p.Vars, IsSecret: p.SecretKeyRef != nil, SecretVars: map[string][]byte{}}
+func (p Patch) LoadSecrets(data []byte, get func(name string) (*corev1.Secret, error)) (machineconfig.Patch, error) {
+	loaded := p.Load(data)
 	for _, name := range slices.Sorted(maps.Keys(p.SecretVars)) {
-		value, err := read(p.SecretVars[name])
+		s, err := get(p.SecretVars[name].Name)
+		if err == nil {
+			loaded.SecretVars[name], err = SecretVariable(s, p.SecretVars[name].Key)
+		}
 		if err != nil {
 			return loaded, err
 		}
-		loaded.SecretVars[name] = value
 	}
 	return loaded, nil
+}
+
+// SecretVariable is like SecretKey for a variable. The Secret must allow that use, or the right to edit patches would expose every Secret
+// of the namespace.
+func SecretVariable(s *corev1.Secret, key string) ([]byte, error) {
+	if s.GetLabels()[v1alpha1.LabelPatchValues] != "true" {
+		return nil, fmt.Errorf("the Secret %q lacks the label %s=true", s.GetName(), v1alpha1.LabelPatchValues)
+	}
+	return SecretKey(s, key)
 }
 
 // SecretKey returns the data of a key of a Secret, which may come from a manifest.

@@ -26,15 +26,17 @@ func SecretWarnings(lookup SecretLookup, patches []v1alpha1.ConfigPatch) []strin
 	var warnings []string
 	found := map[string]result{}
 	for _, p := range patches {
-		for _, ref := range p.SecretKeys() {
+		for i, ref := range p.SecretKeys() {
 			r, isRead := found[ref.Name]
 			if !isRead && len(found) < maxSecretLookups {
 				r.secret, r.isKnown = lookup(ref.Name)
 				found[ref.Name] = r
 			}
 			err := fmt.Errorf("the Secret %q does not exist", ref.Name)
-			if r.secret != nil {
+			if r.secret != nil && i == 0 && p.SecretKeyRef != nil {
 				_, err = spec.SecretKey(r.secret, ref.Key)
+			} else if r.secret != nil {
+				_, err = spec.SecretVariable(r.secret, ref.Key)
 			}
 			if r.isKnown && err != nil {
 				warnings = append(warnings, err.Error()+". Machines whose patches need it receive no configuration until you add it")

@@ -81,7 +81,9 @@ func (v *topologyValidator) validate(ctx context.Context, r admission.Request) a
 	}
 	warnings = append(warnings, topologyReplacements(before, now, classes)...)
 	warnings = append(warnings, v.removalWarnings(ctx, before, now)...)
-	warnings = append(warnings, validation.SecretWarnings(survey.Secrets(ctx, v.reader, now.GetNamespace()), validation.TopologyPatches(now.Spec))...)
+	warnings = append(
+		warnings,
+		validation.SecretWarnings(survey.Secrets(ctx, v.reader, now.GetNamespace()), validation.TopologyPatches(now.Spec))...)
 	stored := before
 	if stored == nil && c != nil { // The topology is created again for its cluster, whose machines may already have these settings.
 		stored = now

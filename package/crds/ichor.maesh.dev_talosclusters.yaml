@@ -182,8 +182,9 @@ spec:
                             - name
                             type: object
                           description: |-
-                            SecretVars defines variables of this patch whose values are in Secrets in the same namespace, and implies substitute. Such a value is
-                            always a string, and is never shown. It takes precedence over vars. At most 16 entries.
+                            SecretVars defines variables of this patch whose values are in Secrets in the same namespace, and implies substitute. Each Secret needs
+                            the label ichor.maesh.dev/patch-values: "true". A value is always a string, is never shown, and takes precedence over vars. At most 16
+                            entries.
                           maxProperties: 16
                           type: object
                         substitute:

@@ -135,7 +135,7 @@ spec:
 
                     - EtcdSnapshot: saves an etcd snapshot to the store of the provider config.
                     - EtcdRestore: wipes the control plane nodes, except for their configuration, and restores etcd from a snapshot. Requires restore.
-                    - RenewCredentials: reissues the published kubeconfig and talosconfig. Earlier credentials stay valid until they expire.
+                    - RenewCredentials: reissues the published kubeconfig and talosconfig. It revokes the earlier kubeconfigs.
                     - RotateCA: replaces the Talos or Kubernetes CA in three phases: Accept, Swap and Drop. Requires the field `authority`.
                 enum:
                 - Reboot

@@ -22,6 +22,14 @@ func boundGeneration(c *v1alpha1.TalosCluster) spec.Generation {
 	return spec.Generation(c.Status.AtProvider.CredentialsGeneration)
 }
 
+// firstGeneration returns the generation of a new TalosCluster. An imported PKI may have issued credentials that were revoked since.
+func firstGeneration(c *v1alpha1.TalosCluster) spec.Generation {
+	if c.Spec.ForProvider.SecretsRef == nil {
+		return spec.FirstGeneration
+	}
+	return max(spec.FirstGeneration, generationAt(c.GetCreationTimestamp().Time))
+}
+
 // observeAccess returns the generation that must be bound in the workload cluster, or zero. The generation never decreases, so neither
 // an etcd restore nor a restore of the management cluster brings back revoked credentials.
 func (e *external) observeAccess(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster) spec.Generation {
@@ -37,7 +45,10 @@ func (e *external) observeAccess(ctx context.Context, c *v1alpha1.TalosCluster, 
 		e.reportAccess(c, err)
 		return 0
 	}
-	want := max(spec.FirstGeneration, boundGeneration(c), bound.Newest(e.clock.Now()))
+	want := max(boundGeneration(c), bound.Newest(e.clock.Now()))
+	if want == 0 || (boundGeneration(c) == 0 && c.Spec.ForProvider.RestoreFrom != nil) {
+		want = max(want, firstGeneration(c))
+	}
 	if requested, _ := renewalRequest(c); isDue(requested, e.clock.Now()) {
 		want = max(want, generationAt(requested))
 	}
@@ -49,14 +60,11 @@ func (e *external) observeAccess(ctx context.Context, c *v1alpha1.TalosCluster, 
 	return 0
 }
 
-// generationAt returns the generation for a renewal request.
-func generationAt(requested time.Time) spec.Generation { return spec.Generation(requested.Unix()) }
+// generationAt returns the generation that starts at a time.
+func generationAt(t time.Time) spec.Generation { return spec.Generation(t.Unix()) }
 
-// withGrant returns a task that binds a generation and then runs next, which may be nil. A failure must not block other work.
-func (e *external) withGrant(g spec.Generation, next task) task {
-	if g == 0 {
-		return next
-	}
+// withGrant returns a task that binds a generation, and then selects and runs the next task. A failure must not block other work.
+func (e *external) withGrant(g spec.Generation, nextTask func(context.Context) (task, error)) task {
 	access := e.access
 	return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 		limited, cancel := context.WithTimeout(ctx, grantTimeout)
@@ -67,10 +75,11 @@ func (e *external) withGrant(g spec.Generation, next task) task {
 		}
 		if e.reportAccess(c, err); err == nil {
 			c.Status.AtProvider.CredentialsGeneration = int64(g)
-			e.hints.SetSoon(name(c)) // The published kubeconfig may have another group.
+			e.hints.SetSoon(name(c)) // Another task may precede the new kubeconfig.
 		}
+		next, err := nextTask(ctx)
 		if next == nil {
-			return managed.ExternalUpdate{}, nil
+			return managed.ExternalUpdate{}, err
 		}
 		return next(ctx, c)
 	}

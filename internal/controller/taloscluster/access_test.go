@@ -40,14 +40,15 @@ func TestRevocationLasts(t *testing.T) {
 			t.Fatalf("%s: got the groups %q and the bindings %v, want generation %d", when, groups, bound, g)
 		}
 	}
-	want("at first", spec.FirstGeneration)
+	first := firstGeneration(w.cluster(ctx))
+	want("at first", first)
 
 	requested, c := w.clock.Now().Add(time.Minute).Truncate(time.Second), w.cluster(ctx)
 	annotated(v1alpha1.AnnotationRenewCredentials, requested.Format(time.RFC3339))(c)
 	must(t, w.api.Update(ctx, c))
 	w.clock.SetTime(requested)
 	isRefused = true
-	want("while bindings are refused", spec.FirstGeneration)
+	want("while bindings are refused", first)
 	c = w.cluster(ctx)
 	if c.Annotations[v1alpha1.AnnotationRenewCredentials] == "" || c.GetCondition(v1alpha1.TypeAccessGranted).Status != corev1.ConditionFalse {
 		t.Errorf("the renewal has ended, or the failure is not reported: %v", c.Status.Conditions)

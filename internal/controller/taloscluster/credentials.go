@@ -24,6 +24,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/metrics"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
@@ -52,6 +53,8 @@ type desiredCredentials struct {
 	limited *v1alpha1.LimitedCredentials
 	// generation is the bound group of the administrator, or zero if none is known to be bound yet.
 	generation spec.Generation
+	// first is the generation that a new cluster will have.
+	first spec.Generation
 }
 
 func (w desiredCredentials) lifetime() time.Duration {
@@ -99,18 +102,19 @@ func inspectCredentials(s *corev1.Secret, w desiredCredentials) publishedCredent
 		talos, talosProblem = inspectTalosconfig(s.Data[keyTalosconfig], w)
 	}
 	p := publishedCredentials{problem: cmp.Or(kubeProblem, talosProblem)}
-	if p.problem == "" && w.limited != nil && !hasRights(s, *w.limited, kube, talos) {
-		p.problem = "their rights have changed"
-	}
-	if p.problem == "" && w.limited == nil && w.generation != 0 && !slices.Equal(kube.Subject.Organization, []string{w.generation.Admins()}) {
-		p.problem = "another group has access"
-	}
 	for _, cert := range []*x509.Certificate{kube, talos} {
 		if cert != nil && (p.notAfter.IsZero() || cert.NotAfter.Before(p.notAfter)) {
 			p.issuedAt, p.notAfter = pki.IssuedAt(cert), cert.NotAfter
 		}
 	}
-	if p.problem == "" && w.limited != nil && (p.notAfter.Sub(p.issuedAt)-w.lifetime()).Abs() > time.Minute {
+	switch {
+	case p.problem != "":
+	case w.limited == nil && w.generation != 0 && !slices.Equal(kube.Subject.Organization, []string{w.generation.Admins()}):
+		p.problem = "another group has access"
+	case w.limited == nil:
+	case !hasRights(s, *w.limited, kube, talos):
+		p.problem = "their rights have changed"
+	case (p.notAfter.Sub(p.issuedAt) - w.lifetime()).Abs() > time.Minute:
 		p.problem = "their lifetime has changed"
 	}
 	return p
@@ -130,6 +134,14 @@ func inspectKubernetesKeys(data map[string][]byte, w desiredCredentials) string 
 		}
 	}
 	return ""
+}
+
+// reportExpiry sets the status and the metric, unless there is no certificate.
+func (p publishedCredentials) reportExpiry(c *v1alpha1.TalosCluster) {
+	if !p.notAfter.IsZero() {
+		c.Status.AtProvider.CredentialsExpireAt = new(metav1.NewTime(p.notAfter).Rfc3339Copy())
+		metrics.CredentialsExpiry(c.GetNamespace(), c.GetName(), p.notAfter)
+	}
 }
 
 // needsRenewal reports whether the credentials must be reissued at the given time, and why.
@@ -239,6 +251,7 @@ func desiredCredentialsOf(c *v1alpha1.TalosCluster, f facts.Cluster, p *clusterP
 		talosCA:    p.bundle.OSCA(),
 		endpoints:  talosEndpoints(f),
 		generation: boundGeneration(c),
+		first:      firstGeneration(c),
 	}
 }
 
@@ -290,7 +303,7 @@ func issueCredentials(c *v1alpha1.TalosCluster, p *clusterPKI, w desiredCredenti
 func issueConfigs(name string, b *pki.Bundle, w desiredCredentials, now time.Time) (kubeconfig, talosconfig []byte, err error) {
 	var kubeErr, talosErr error
 	if w.limited == nil {
-		admin := pki.User{Name: "admin", Groups: []string{max(w.generation, spec.FirstGeneration).Admins()}}
+		admin := pki.User{Name: "admin", Groups: []string{cmp.Or(w.generation, w.first).Admins()}}
 		kubeconfig, kubeErr = b.KubeconfigFor(admin, name, w.endpoint, credentialsTTL, now)
 		talosconfig, talosErr = b.Talosconfig(name, w.endpoints, credentialsTTL, now)
 	}

@@ -7,6 +7,9 @@ import (
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
 // issued returns what a cluster with the given bundle publishes at a time, and what it wants to be published.
@@ -148,5 +151,25 @@ func TestCredentialsNeedRenewal(t *testing.T) {
 				t.Errorf("\n%s\ndue(...): %q, %t; want %q", tc.reason, got, due, tc.want)
 			}
 		})
+	}
+}
+
+func TestLimitedCredentialsHaveTheirLifetime(t *testing.T) {
+	p := &clusterPKI{bundle: parsedBundle(t, 0)}
+	w := desiredCredentialsOf(newCluster(), controlPlanes(3), p)
+	w.limited = &v1alpha1.LimitedCredentials{
+		Name: "team", KubernetesGroups: []string{"a"}, TalosRoles: []string{"os:reader"}, Lifetime: &metav1.Duration{Duration: 10 * time.Minute},
+	}
+	data, err := issueCredentials(newCluster(), p, w, testNow)
+	must(t, err)
+	published := inspectCredentials(&corev1.Secret{Data: data}, w)
+	for age, want := range map[time.Duration]bool{4 * time.Minute: false, 5 * time.Minute: true} {
+		if why, due := published.needsRenewal(testNow.Add(age)); due != want {
+			t.Errorf("after %s, the renewal is due: %t (%s)", age, due, why)
+		}
+	}
+	w.limited.Lifetime = nil
+	if got := inspectCredentials(&corev1.Secret{Data: data}, w).problem; got != "their lifetime has changed" {
+		t.Errorf("got the problem %q for another lifetime", got)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -30,7 +29,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
-	"github.com/maesh/provider-ichor/internal/metrics"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -123,10 +121,13 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	}
 	e.pollIfStarting(c, f, approved)
 	unbound := e.observeAccess(ctx, c, f)
-	if e.todo, err = e.nextTask(ctx, c, f, p, d, lock); err != nil {
+	next := func(ctx context.Context) (task, error) { return e.nextTask(ctx, c, f, p, d, lock) }
+	if e.todo, err = next(ctx); err != nil {
 		return managed.ExternalObservation{}, err
 	}
-	e.todo = e.withGrant(unbound, e.todo)
+	if unbound != 0 {
+		e.todo = e.withGrant(unbound, next)
+	}
 	if e.isIdle(c, lock, began, f.TakenAt) {
 		idle.Mark(ctx, e.probeOf(name(c), f))
 	}
@@ -206,33 +207,24 @@ func (e *external) credentialsTask(ctx context.Context, c *v1alpha1.TalosCluster
 		return nil, err
 	}
 	c.Status.AtProvider.CredentialsExpireAt = nil
-	if pub == nil {
-		return nil, nil
+	why, due := "", false
+	if pub != nil {
+		why, due = pub.needsRenewal(e.clock.Now())
+		pub.reportExpiry(c)
 	}
-	if !pub.notAfter.IsZero() {
-		at := metav1.NewTime(pub.notAfter).Rfc3339Copy()
-		c.Status.AtProvider.CredentialsExpireAt = &at
-		metrics.CredentialsExpiry(c.GetNamespace(), c.GetName(), pub.notAfter)
-	}
-	why, due := pub.needsRenewal(e.clock.Now())
 	requested, err := e.dueRenewalRequest(c)
-	if err != nil {
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	if !due && requested != nil {
-		if boundGeneration(c) < generationAt(*requested) { // New credentials would still have the group that is to be revoked.
-			return nil, nil
-		}
-		why, due = "a renewal was requested", pub.issuedAt.Before(*requested)
-		if !due {
-			return e.endRenewalTask(ctx, c, p)
-		}
-	}
-	if !due {
+	case due:
+	case requested == nil, boundGeneration(c) < generationAt(*requested): // New credentials would have the group that is to be revoked.
 		return nil, nil
+	case pub != nil && pub.issuedAt.Before(*requested):
+		why = "a renewal was requested"
+	default:
+		return e.endRenewalTask(ctx, c, p)
 	}
 	return func(_ context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-		w.generation = boundGeneration(c) // This reconcile may have bound a new one.
 		details, err := issueCredentials(c, p, w, e.clock.Now())
 		if err != nil {
 			return managed.ExternalUpdate{}, err

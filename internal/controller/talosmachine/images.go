@@ -50,7 +50,7 @@ func (e *external) fetchImages(ctx context.Context, mg *v1alpha1.TalosMachine) (
 	case errors.As(err, new(*act.PullError)):
 		config.PullFailed = version
 	}
-	return done, err
+	return done, e.observed.drift.Screen.HideError(err)
 }
 
 // setInstallerPullStatus records that the installer of a Talos upgrade could not be pulled, until a later step has succeeded.

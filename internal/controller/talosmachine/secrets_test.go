@@ -56,7 +56,8 @@ func (b *bench) setSecret(text string) *corev1.Secret {
 	b.t.Helper()
 	s := &corev1.Secret{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "private"}, Data: map[string][]byte{"value": []byte(text)},
+		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "private", Labels: map[string]string{v1alpha1.LabelPatchValues: "true"}},
+		Data:       map[string][]byte{"value": []byte(text)},
 	}
 	b.must(client.IgnoreNotFound(b.mgmt.Delete(b.t.Context(), s.DeepCopy())))
 	b.must(b.mgmt.Create(b.t.Context(), s.DeepCopy()))
@@ -195,6 +196,8 @@ func TestSecretVariableIsAppliedAndTheRestIsShown(t *testing.T) {
 		}}
 	})
 	b.wantConfigMessage("cp-1", `cannot get Secret "private"`)
+	b.must(b.mgmt.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "private"}}))
+	b.wantConfigMessage("cp-1", "lacks the label")
 	b.setSecret("17\n")
 	b.pass("cp-1")
 	const want = "+ machine.sysctls[\"vm.dirty_ratio\"]: \"12\"\n+ machine.sysctls[\"vm.swappiness\"]: (hidden)"

@@ -2,7 +2,6 @@ package talosoperation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -17,7 +16,9 @@ import (
 // removed that annotation.
 func (p *reconcileState) renew(ctx context.Context, f facts.Cluster) (reconcile.Result, error) {
 	p.steps = []string{
-		"revoke the earlier kubeconfigs, including personal ones", "issue a kubeconfig and a talosconfig", "publish them in the connection Secret",
+		"revoke the earlier kubeconfigs, including personal ones",
+		"issue a kubeconfig and a talosconfig",
+		"publish them in the connection Secret",
 	}
 	_, pending := p.cluster.GetAnnotations()[v1alpha1.AnnotationRenewCredentials]
 	switch {
@@ -27,8 +28,6 @@ func (p *reconcileState) renew(ctx context.Context, f facts.Cluster) (reconcile.
 		return reconcile.Result{}, p.end(ctx, v1alpha1.OperationSucceeded)
 	case p.isPaused():
 		p.markPaused(nil)
-	case p.cluster.GetWriteConnectionSecretToReference() == nil:
-		return p.markStepFailed(errors.New("the TalosCluster does not publish credentials: set its spec.writeConnectionSecretToRef")), nil
 	case p.record.Asked:
 		p.markPlanned(nil)
 		p.markRunning("Revoking the earlier kubeconfigs, which needs the Kubernetes API, and issuing new credentials")

@@ -154,6 +154,7 @@ func TestRotationCanBeCanceledUntilTheSwap(t *testing.T) {
 func TestKubernetesRotationRestartsPodsBeforeTheDrop(t *testing.T) {
 	w := newWorld(t, 3, rotatesCA("Kubernetes"))
 	withPKI(t, w)
+	w.change(func(op *v1alpha1.TalosOperation) { op.Spec.Confirm = "" })
 	w.must(w.Kube.Tracker().Add(&appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "cilium"}}))
 	w.reachPhase(pki.RotationSwap)
 	w.must(w.Kube.Tracker().Delete(corev1.SchemeGroupVersion.WithResource("configmaps"), metav1.NamespaceSystem, "kube-root-ca.crt"))

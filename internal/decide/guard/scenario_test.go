@@ -19,6 +19,7 @@ var checks = map[string]func(facts.Cluster, facts.MachineID) *guard.Refusal{
 	"etcd":       guard.Leave,
 	"removal":    deleteguard.CheckRemoval,
 	"reboot":     guard.Reboot,
+	"change":     guard.Change,
 	"defragment": guard.Defragment,
 	"teardown":   guard.Teardown,
 	"cordons":    guard.Cordons,

@@ -45,6 +45,14 @@ func RestartsPods(f facts.Cluster, r Rotation) bool {
 	return !repeats && r.needsRestart(f)
 }
 
+// restartNotice is for a wait that may depend on pods which have lost the API.
+func (r Rotation) restartNotice() string {
+	if r.AffectsPods() && r.Pods.IsRestarted {
+		return ". Pods outside kube-system that use the Kubernetes API need a restart now"
+	}
+	return ""
+}
+
 // awaitPods keeps the old CA until the pods have the new one.
 func (r Rotation) awaitPods() step.Decision {
 	switch {

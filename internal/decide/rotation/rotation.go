@@ -171,7 +171,7 @@ func (r Rotation) awaitMachine(f facts.Cluster, m facts.Machine) step.Decision {
 			"spec.managementPolicies, and remove the annotation crossplane.io/paused", r.Phase, m.Name, why)
 	}
 	return wait("Phase %s: waiting until %s runs this phase and has it on disk (%s). If this persists, check the ConfigApplied "+
-		"condition of its TalosMachine", r.Phase, m.Name, why)
+		"condition of its TalosMachine%s", r.Phase, m.Name, why, r.restartNotice())
 }
 
 // incompleteReason returns why a machine has not completed the current phase, or an empty string.

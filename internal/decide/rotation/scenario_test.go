@@ -113,3 +113,30 @@ func progressOf(d *datadriven.TestData, f facts.Cluster, phase string) map[facts
 	}
 	return all
 }
+
+func TestPodsInPhaseSwap(t *testing.T) {
+	f := facts.Cluster{Machines: []facts.Machine{{ID: "cp", Role: facts.ControlPlane}, {ID: "w", Role: facts.Worker}}}
+	f.Machines[0].Approved, f.Machines[1].Approved = true, true
+	at := func(phase string) Progress { return Progress{Running: facts.Of(phase), Disk: facts.Of(phase)} }
+	published, restarted := Pods{HasNewCA: facts.Of(true)}, Pods{IsRestarted: true, Confirmation: "uid"}
+	for _, tc := range []struct {
+		plane, worker string
+		pods          Pods
+		want          string
+	}{
+		{accept, accept, published, "runs phase Accept"},
+		{swap, accept, published, "Restarting"},
+		{swap, accept, restarted, "need a restart now"},
+		{swap, swap, Pods{HasNewCA: facts.Unknown[bool]("timeout")}, "has the new CA (timeout)"},
+		{swap, swap, restarted, `set spec.confirm to "uid"`},
+		{swap, swap, Pods{IsRestarted: true}, "next phase"},
+	} {
+		r := Rotation{Of: kubernetes, Phase: swap, Pods: tc.pods, Progress: map[facts.MachineID]Progress{"cp": at(tc.plane), "w": at(tc.worker)}}
+		if got := fmt.Sprint(Next(f, r)); !strings.Contains(got, tc.want) || RestartsPods(f, r) != (tc.want == "Restarting") {
+			t.Errorf("got %s, want %q", got, tc.want)
+		}
+		if r.Phase = accept; CanRevert(r) != (tc.plane == accept) {
+			t.Errorf("CanRevert is %t with a control plane in phase %s", CanRevert(r), tc.plane)
+		}
+	}
+}

@@ -24,7 +24,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/crd"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
-	"github.com/maesh/provider-ichor/internal/validation"
 )
 
 // Files holds the objects that were loaded from manifests. Kinds of other providers are ignored.
@@ -33,9 +32,8 @@ type Files struct {
 	Namespace string
 	// Lenient skips the schema validation. It is set for previous manifests, because the change may be the one that corrects them.
 	Lenient bool
-	// StoredSecrets looks up the Secrets of a namespace in the management cluster. It is nil without one. Compare uses only the names of
-	// their keys.
-	StoredSecrets func(namespace string) validation.SecretLookup
+	// StoredSecrets reads a Secret from the management cluster. It is nil without one. Compare uses only its labels and key names.
+	StoredSecrets func(types.NamespacedName, *corev1.Secret) error
 
 	clusters   map[types.NamespacedName]*v1alpha1.TalosCluster
 	topologies map[types.NamespacedName]*topology.TalosTopology

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
@@ -48,11 +48,16 @@ func (f *Files) addSecret(u *unstructured.Unstructured) {
 // secretWarnings warns about the Secrets and keys that the patches need, and that neither the files nor the management cluster have.
 func (f *Files) secretWarnings(namespace string, d ClusterObjects) []string {
 	lookup := func(name string) (*corev1.Secret, bool) {
-		s, isInFiles := f.secrets[types.NamespacedName{Namespace: namespace, Name: name}]
+		key := types.NamespacedName{Namespace: namespace, Name: name}
+		s, isInFiles := f.secrets[key]
 		if isInFiles || f.StoredSecrets == nil {
 			return s, s != nil
 		}
-		return f.StoredSecrets(namespace)(name)
+		s = &corev1.Secret{}
+		if err := f.StoredSecrets(key, s); err != nil {
+			return nil, kerrors.IsNotFound(err)
+		}
+		return s, true
 	}
 	if d.topology != nil {
 		return validation.SecretWarnings(lookup, validation.TopologyPatches(d.topology.Spec))
@@ -124,22 +129,24 @@ func (f *Files) renderMachine(s source, bundle *pki.Bundle) (data []byte, omitte
 }
 
 // loadPatch reads a patch and its secretVars from the files.
-func (f *Files) loadPatch(s source, p spec.Patch) (_ machineconfig.Patch, err error) {
-	read := func(ref xpv2.LocalSecretKeySelector) ([]byte, error) {
-		secret := f.secrets[types.NamespacedName{Namespace: s.cluster.GetNamespace(), Name: ref.Name}]
-		if secret == nil {
-			return nil, fmt.Errorf("the Secret %q is missing", ref.Name)
+func (f *Files) loadPatch(s source, p spec.Patch) (machineconfig.Patch, error) {
+	get := func(name string) (*corev1.Secret, error) {
+		if secret := f.secrets[types.NamespacedName{Namespace: s.cluster.GetNamespace(), Name: name}]; secret != nil {
+			return secret, nil
 		}
-		return spec.SecretKey(secret, ref.Key)
+		return nil, fmt.Errorf("the Secret %q is missing", name)
 	}
 	text, ok := s.configMaps.text(p.ConfigPatch)
-	if p.SecretKeyRef != nil {
-		text, err = read(*p.SecretKeyRef)
+	if ref := p.SecretKeyRef; ref != nil {
+		secret, err := get(ref.Name)
+		if err == nil {
+			text, err = spec.SecretKey(secret, ref.Key)
+		}
+		if err != nil {
+			return machineconfig.Patch{}, err
+		}
 	} else if !ok {
-		err = fmt.Errorf("the ConfigMap %q is missing", p.ConfigMapKeyRef.Name)
+		return machineconfig.Patch{}, fmt.Errorf("the ConfigMap %q is missing", p.ConfigMapKeyRef.Name)
 	}
-	if err != nil {
-		return machineconfig.Patch{}, err
-	}
-	return p.LoadSecrets(text, read)
+	return p.LoadSecrets(text, get)
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -123,7 +122,7 @@ func (s Subject) patches(ctx context.Context) ([]machineconfig.Patch, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cannot read %s: %w", p.Name, err)
 		}
-		loaded, err := p.LoadSecrets(data, func(ref xpv2.LocalSecretKeySelector) ([]byte, error) { return s.readSecret(ctx, ref) })
+		loaded, err := p.LoadSecrets(data, func(name string) (*corev1.Secret, error) { return s.getSecret(ctx, name) })
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the secretVars of %s: %w", p.Name, err)
 		}
@@ -132,18 +131,22 @@ func (s Subject) patches(ctx context.Context) ([]machineconfig.Patch, error) {
 	return all, nil
 }
 
-func (s Subject) readSecret(ctx context.Context, ref xpv2.LocalSecretKeySelector) ([]byte, error) {
+func (s Subject) getSecret(ctx context.Context, name string) (*corev1.Secret, error) {
 	secret := &corev1.Secret{}
-	if err := s.Reader.Get(ctx, types.NamespacedName{Namespace: s.Machine.GetNamespace(), Name: ref.Name}, secret); err != nil {
-		return nil, fmt.Errorf("cannot get Secret %q: %w", ref.Name, err)
+	if err := s.Reader.Get(ctx, types.NamespacedName{Namespace: s.Machine.GetNamespace(), Name: name}, secret); err != nil {
+		return nil, fmt.Errorf("cannot get Secret %q: %w", name, err)
 	}
 	s.noteVersion("Secret", secret)
-	return spec.SecretKey(secret, ref.Key)
+	return secret, nil
 }
 
 func (s Subject) readPatch(ctx context.Context, p v1alpha1.ConfigPatch) ([]byte, error) {
 	if ref := p.SecretKeyRef; ref != nil {
-		return s.readSecret(ctx, *ref)
+		secret, err := s.getSecret(ctx, ref.Name)
+		if err != nil {
+			return nil, err
+		}
+		return spec.SecretKey(secret, ref.Key)
 	}
 	if ref := p.ConfigMapKeyRef; ref != nil {
 		cm := &corev1.ConfigMap{}

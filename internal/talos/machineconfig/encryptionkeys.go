@@ -73,7 +73,7 @@ func encryptionKeysOf(c coreconfig.Provider) []encryptionKey {
 // checkEncryptionKeys returns an error if the API server could no longer read its Secrets. A rotation adds a key, then makes it the first
 // one, and then retires the old one.
 func (in *Input) checkEncryptionKeys(generated, patched coreconfig.Provider) error {
-	if in.Role != RoleControlPlane || (len(in.Patches) == 0 && in.Running == nil) {
+	if in.Role != RoleControlPlane || in.IsDraft || (len(in.Patches) == 0 && in.Running == nil) {
 		return nil
 	}
 	have, want := encryptionKeysOf(generated), encryptionKeysOf(patched)
@@ -97,7 +97,9 @@ func (in *Input) checkEncryptionKeys(generated, patched coreconfig.Provider) err
 func (in *Input) lostKey(have, want []encryptionKey) string {
 	for i, k := range have {
 		switch {
-		case k == plainText || slices.Contains(want, k):
+		case slices.Contains(want, k) || (k == plainText && i > 0):
+		case k == plainText:
+			return "the provider identity is missing, so the Secrets that it has stored without encryption would be unreadable"
 		case k.secret != "" && slices.ContainsFunc(want, func(o encryptionKey) bool { return o.secret == k.secret }):
 			return fmt.Sprintf("the %s key %s has another name or provider, so existing Secrets would be unreadable", k.provider, k.name)
 		case !slices.Contains(in.RetiredKeys, k.name):

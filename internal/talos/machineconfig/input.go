@@ -59,6 +59,8 @@ type Input struct {
 	JoinTaint *Taint
 	// RetiredKeys names the keys for the encryption of Secrets that patches may remove.
 	RetiredKeys []string
+	// IsDraft is true if no machine receives the result, so that it may lack the keys of Running.
+	IsDraft bool
 	// Patches lists the patches in the order in which they apply.
 	Patches []Patch
 	// Running is the running configuration, or nil if the machine has none. Kubernetes is not downgraded from the running version, with one

@@ -63,7 +63,11 @@ func (in *Input) publicValues() publicValues {
 	for _, d := range all {
 		p.documents[d.ID] = true
 	}
-	doctree.WalkLeaves(doctree.Merge(all), nil, func(at doctree.Path, v any) { p.settings[settingOf(at, v)], p.texts[fmt.Sprint(v)] = true, true })
+	doctree.WalkLeaves(
+		doctree.Merge(all),
+		nil,
+		func(at doctree.Path, v any) { p.settings[settingOf(at, v)], p.texts[fmt.Sprint(v)] = true, true },
+	)
 	return p
 }
 

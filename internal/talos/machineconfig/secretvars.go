@@ -49,7 +49,12 @@ func BuildSample(in *Input) (c *Config, doubt string, err error) {
 			return nil, "", pe
 		}
 	}
-	in.Patches = slices.DeleteFunc(slices.Clone(in.Patches), hasVars)
+	all := in.Patches
+	in.Patches = slices.DeleteFunc(slices.Clone(all), hasVars)
 	c, err = Build(*in)
+	if pe, ok := errors.AsType[*PatchError](err); ok && pe.Problem == rejection.Problem {
+		in.Patches = all
+		return nil, "", pe // Another patch is the cause.
+	}
 	return c, rejection.Error(), err
 }

@@ -221,3 +221,22 @@ func TestSecretVariables(t *testing.T) {
 		}
 	}
 }
+
+func TestPlaceholdersExcuseOnlyTheirOwnErrors(t *testing.T) {
+	const link = "{apiVersion: v1alpha1, kind: LinkConfig, name: eth1, addresses: [{address: '${x}'}]}"
+	for name, tc := range map[string]struct {
+		withVariable, other   string
+		isDoubtful, isRefused bool
+	}{
+		"Valid":             {"machine: {sysctls: {a: '${x}'}}", "machine: {sysctls: {b: c}}", false, false},
+		"PlaceholderFails":  {link, "machine: {sysctls: {b: c}}", true, false},
+		"OtherPatchFails":   {"machine: {sysctls: {a: '${x}'}}", "machine: {token: other}", false, true},
+		"UnknownKeyIsFinal": {"machine: {sysctl: {a: '${x}'}}", "machine: {sysctls: {b: c}}", false, true},
+	} {
+		in := testInput(t, func(in *Input) { in.Patches = patches(tc.withVariable, tc.other) })
+		in.Patches[0].Vars, in.Patches[0].SecretVars = testVariables, map[string][]byte{"x": []byte("(placeholder)")}
+		if _, doubt, err := BuildSample(&in); (doubt != "") != tc.isDoubtful || (err != nil) != tc.isRefused {
+			t.Errorf("%s: got the doubt %q and the error %v", name, doubt, err)
+		}
+	}
+}

@@ -22,7 +22,10 @@ func (b *Bundle) TalosClient(roles []string, ttl time.Duration, now time.Time) (
 func (b *Bundle) talosClient(u User, ttl time.Duration, now time.Time) (ca, crt, key []byte, err error) {
 	set, unknown := role.Parse(u.Groups)
 	if u.Groups = set.Strings(); len(unknown) > 0 || len(u.Groups) == 0 {
-		return nil, nil, nil, fmt.Errorf("cannot issue a client certificate for the Talos API: the roles are empty, or these are unknown: %q", unknown)
+		return nil, nil, nil, fmt.Errorf(
+			"cannot issue a client certificate for the Talos API: the roles are empty, or these are unknown: %q",
+			unknown,
+		)
 	}
 	pair, err := b.issue(TalosCA, u, ttl, now)
 	if err != nil {

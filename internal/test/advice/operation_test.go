@@ -3,8 +3,8 @@ package advice
 import (
 	"context"
 	"slices"
+	"testing"
 
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -271,20 +271,6 @@ var operationStories = []story{
 		}}},
 	},
 	{
-		name: "CredentialsForNobody",
-		begin: func(w *world) {
-			w.grown(1, "cp-1", "w-1")
-			w.editCluster(func(c *v1alpha1.TalosCluster) { c.SetWriteConnectionSecretToReference(nil) })
-			w.operate("weekly", v1alpha1.OperationRenewCredentials, func(s *v1alpha1.TalosOperationSpec) { s.Targets = v1alpha1.OperationTargets{} })
-		},
-		told: saidBy("weekly"), ends: succeeded("weekly"),
-		ways: []follow{{words: "set its spec.writeConnectionSecretToRef", do: func(w *world, _ string) {
-			w.editCluster(func(c *v1alpha1.TalosCluster) {
-				c.SetWriteConnectionSecretToReference(&xpv2.LocalSecretReference{Name: "connection"})
-			})
-		}}},
-	},
-	{
 		name: "SnapshotToNowhere",
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1")
@@ -436,4 +422,18 @@ var operationStories = []story{
 			{words: "check the machine's console", do: func(w *world, _ string) { w.nodeReady("w-1", corev1.ConditionFalse) }},
 		},
 	},
+}
+
+// TestRenewalWithoutConnectionSecret checks that personal kubeconfigs can be revoked in a cluster that publishes none.
+func TestRenewalWithoutConnectionSecret(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.grown(1, "cp-1", "w-1")
+	w.editCluster(func(c *v1alpha1.TalosCluster) { c.SetWriteConnectionSecretToReference(nil) })
+	before := w.cluster().Status.AtProvider.CredentialsGeneration
+	w.operate("weekly", v1alpha1.OperationRenewCredentials, func(s *v1alpha1.TalosOperationSpec) { s.Targets = v1alpha1.OperationTargets{} })
+	w.await("the renewal succeeds", succeeded("weekly"))
+	if got := w.cluster().Status.AtProvider.CredentialsGeneration; got <= before {
+		t.Errorf("got the generation %d, want a later one than %d", got, before)
+	}
 }

@@ -95,6 +95,7 @@ var steps = []row{
 
 	// What is deleted or evicted from Kubernetes. A connection Secret is Crossplane's to delete.
 	{kube + "core/v1.PersistentVolumeClaimInterface.Delete", []string{"internal/act.Actor.deleteClaims"}},
+	{kube + "rbac/v1.ClusterRoleBindingInterface.Delete", []string{"internal/act.putBinding"}},
 	{kube + "core/v1.NodeInterface.Delete", []string{"internal/act.Actor.deleteNode"}},
 	{"k8s.io/kubectl/pkg/drain.Helper.EvictPod", []string{"internal/act.evict"}},
 	{"sigs.k8s.io/controller-runtime/pkg/client.Writer.Delete", []string{
@@ -185,6 +186,7 @@ var counts = []row{
 		"internal/survey.CountApprovedControlPlanes", "internal/controller/talosmachine.removalWorkflow.Exempt",
 		"internal/ichorctl/view.chain.findControlPlane",                 // It shows which one makes the number even, and counts none.
 		"internal/controller/taloscluster.credentialsJob.pendingWrites", // It lists the endpoints of a talosconfig.
+		"internal/ichorctl.Call.controlPlaneAddresses",                  // So does this one.
 		"internal/webhook.machineValidator.ValidateUpdate",              // It selects the preparations that can endanger quorum.
 		"internal/ichorctl.printTalosctl",                               // It selects the machine to bootstrap, and counts nothing.
 	}},

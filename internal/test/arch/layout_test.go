@@ -143,6 +143,7 @@ var layout = map[string]layer{
 	},
 	"internal/act": {
 		imports: []string{
+			"internal/talos/machineconfig",
 			"apis/phase", "apis/reasons", "apis/v1alpha1", "internal/decide/facts", "internal/decide/guard", "internal/decide/step",
 			"internal/decide/upgrade", "internal/decide/volume", "internal/eviction", "internal/kube/optimistic", "internal/spec",
 			"internal/talos",

@@ -43,7 +43,7 @@ var unpatchable = []doctree.Path{
 // To computes the patches that turn the rendered configuration into the running one. It omits differences that a patch cannot
 // express; Compare reports those differences.
 func To(in machineconfig.Input) (Adaptation, error) {
-	in.Patches = nil
+	in.Patches, in.IsDraft = nil, true
 	rendered, err := machineconfig.Build(in)
 	if err != nil {
 		return Adaptation{}, err

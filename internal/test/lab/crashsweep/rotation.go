@@ -264,7 +264,7 @@ func (s *sweep) renewed(ctx context.Context, a request) error {
 	return s.serves(ctx, declared, workers)
 }
 
-// onlyPublished checks that the new credentials and the earlier talosconfig work, the earlier kubeconfig is revoked, and no machine changed.
+// onlyPublished checks that only the earlier kubeconfig has stopped working, and that no machine changed.
 func (s *sweep) onlyPublished(ctx context.Context, a request) error {
 	if err := s.askKubernetes(ctx, a.credentials); !kerrors.IsForbidden(err) {
 		return errors.Join(errors.New("the earlier kubeconfig was not refused"), err)
