@@ -30,8 +30,9 @@ func TestStoppedEtcdIsNotQueried(t *testing.T) {
 		},
 		"Failed": {
 			stage: "booting", service: "Failed",
-			look:   []string{"BootID", "Config", "EtcdService", "HardwareAddresses", "Image", "Status", "System", "Version", "Volumes"},
-			survey: []string{"BootID", "Checkpoint", "EtcdService", "Nodename", "Status", "System", "Version"},
+			look: []string{"BootID", "Config", "EtcdService", "HardwareAddresses", "Image", "Status", "System", "Version", "Volumes"},
+			survey: []string{"BootID",
+				"BootTime", "Checkpoint", "EtcdService", "Nodename", "Status", "System", "Version"},
 		},
 		"Waiting": { // Its member was removed, so its etcd ends as soon as it is started.
 			stage: "booting", service: "Waiting",

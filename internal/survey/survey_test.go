@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
@@ -28,6 +29,7 @@ var sameFacts = cmp.Options{
 		facts.Known[facts.Live]{},
 		facts.Known[facts.Node]{},
 		facts.Known[string]{},
+		facts.Known[time.Time]{},
 		facts.Known[bool]{},
 		facts.Known[facts.MemberID]{},
 		facts.Known[[]facts.Member]{},

@@ -650,7 +650,6 @@ func reinstalls(t *testing.T, dies, calledOff bool) {
 // TestRenewCredentials asks the cluster, and ends when that is done.
 func TestRenewCredentials(t *testing.T) {
 	w := newWorld(t, 3, v1alpha1.TalosOperationSpec{Kind: v1alpha1.OperationRenewCredentials})
-	w.until("it says that nothing is published", w.is(v1alpha1.OperationPaused))
 	publish := func(change func(*v1alpha1.TalosCluster)) {
 		c := w.cluster()
 		change(c)

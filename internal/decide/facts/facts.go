@@ -351,8 +351,9 @@ func (c Cluster) APIServers() []Machine {
 // the only way to end that wait, and thereby the even control plane count. Once m is cordoned for it, the removal waits for that cordon.
 func (c Cluster) IsAwaited(m Machine) bool {
 	node, _ := m.Node.Get()
+	problem, _ := m.Serving.Get()
 	return m.IsApprovedControlPlane() && !m.Deleting && slices.ContainsFunc(c.APIServers(), func(o Machine) bool {
-		cannotTakeOver := m.ServingProblem() != "" || (o.Endpoint == Announced && m.Endpoint != Announced)
+		cannotTakeOver := problem != "" || (o.Endpoint == Announced && m.Endpoint == NotAnnounced)
 		return o.AwaitsAPIServer || (node.OwnCordon && o.Deleting && o.Record == nil && o.ServingProblem() == "" && cannotTakeOver)
 	})
 }

@@ -293,6 +293,9 @@ func compareMachine(from, to source) (Change, error) {
 	change := Change{Effect: MayReboot}
 	change.Unread, change.Unavailable = describeUnread(from, to)
 	want, err := render(to)
+	if errors.Is(err, errUnread) && len(change.Unread)+len(change.Unavailable) == 0 {
+		change.Diff = "# The configuration is invalid with placeholders for secretVars, so it was not compared"
+	}
 	if err != nil {
 		return change, ignoreUnread(err)
 	}

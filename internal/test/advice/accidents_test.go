@@ -106,7 +106,7 @@ func TestControlPlaneJoinsWhileWorkersDropTheOldCA(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	composing(1, unchanged, "cp-1")(w)
-	w.rotates("authority", "Kubernetes")
+	w.rotatesKubernetesCA()
 	w.await("the last phase has started", func(w *world) bool {
 		return w.cluster().Annotations[v1alpha1.AnnotationRotation] == connect.KubernetesDrop
 	})

@@ -11,9 +11,12 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	clienttesting "k8s.io/client-go/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
@@ -78,6 +81,42 @@ func half(w *world) {
 	w.rotates("authority", "Kubernetes")
 }
 
+// publishRootCA starts the controller manager, which publishes the issuing CA to pods.
+func (w *world) publishRootCA() {
+	w.controllers = append(w.controllers, func() {
+		bundle, err := pki.ParseBundle(w.pki().Data[connect.PKISecretKey])
+		w.must(err)
+		bundle, err = bundle.WithRotation(w.pki().Data[connect.PKIRotationKey])
+		w.must(err)
+		root := &corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "kube-root-ca.crt"},
+			Data:       map[string]string{"ca.crt": string(bundle.Secrets().Certs.K8s.Crt)},
+		}
+		if w.Kube.Tracker().Add(root) != nil {
+			w.must(w.Kube.Tracker().Update(corev1.SchemeGroupVersion.WithResource("configmaps"), root, root.Namespace))
+		}
+	})
+}
+
+func confirmRestarts(w *world, _ string) {
+	w.editOperation("authority", func(s *v1alpha1.TalosOperationSpec) { s.Confirm = string(w.operation("authority").GetUID()) })
+}
+
+// rotatesKubernetesCA starts a rotation that needs no further action.
+func (w *world) rotatesKubernetesCA() {
+	w.rotates("authority", "Kubernetes")
+	w.publishRootCA()
+	confirmRestarts(w, "")
+}
+
+// swapsKubernetesCA starts an unconfirmed rotation in a topology whose controller manager does not run.
+func swapsKubernetesCA(w *world) {
+	composing(1, unchanged, "cp-1")(w)
+	w.rotates("authority", "Kubernetes")
+	w.editOperation("authority", func(s *v1alpha1.TalosOperationSpec) { s.Confirm = "" })
+	w.await("phase Swap has started", isInPhase("Kubernetes/Swap"))
+}
+
 // isInPhase reports whether the TalosCluster shows a rotation phase, such as Talos/Swap.
 func isInPhase(label string) func(w *world) bool {
 	return func(w *world) bool { return w.cluster().GetAnnotations()[v1alpha1.AnnotationRotation] == label }
@@ -86,7 +125,7 @@ func isInPhase(label string) func(w *world) bool {
 // holdWorkerInDrop starts a Kubernetes CA rotation, and puts a hold on the worker when the PKI enters phase Drop.
 func holdWorkerInDrop(w *world) {
 	w.grown(1, "cp-1", "w-1")
-	w.rotates("authority", "Kubernetes")
+	w.rotatesKubernetesCA()
 	w.await("phase Swap has started", isInPhase("Kubernetes/Swap"))
 	w.await("the PKI is in phase Drop", func(w *world) bool {
 		w.pass("talosoperation", w.operation("authority"))
@@ -105,6 +144,32 @@ func holdWorkerInDrop(w *world) {
 
 // rotationStories follow what people are told who replace an authority.
 var rotationStories = []story{
+	{
+		name: "RootCAIsNotPublished", begin: swapsKubernetesCA, told: saidBy("authority"), ends: succeeded("authority"),
+		ways: []follow{{
+			words: "waiting until the ConfigMap kube-root-ca.crt has the new CA (configmaps \"kube-root-ca.crt\" not found). If this persists, " +
+				"check the logs of kube-controller-manager",
+			do: func(w *world, told string) { w.publishRootCA(); confirmRestarts(w, told) },
+		}},
+	},
+	{
+		name: "RestartsAreNotConfirmed", begin: func(w *world) { swapsKubernetesCA(w); w.publishRootCA() },
+		told: saidBy("authority"), ends: succeeded("authority"),
+		ways: []follow{{words: "Restart the other pods that use the Kubernetes API, and set spec.confirm to", do: confirmRestarts}},
+	},
+	{
+		name: "BindingsAreRefused", ends: clusterHas(v1alpha1.TypeAccessGranted),
+		begin: func(w *world) {
+			w.Kube.PrependReactor("create", "clusterrolebindings", func(clienttesting.Action) (bool, runtime.Object, error) {
+				return true, nil, errors.New("denied by a webhook")
+			})
+			composing(1, unchanged, "cp-1")(w)
+		},
+		told: func(w *world) string { return w.cluster().GetCondition(v1alpha1.TypeAccessGranted).Message },
+		ways: []follow{{words: "Until this is corrected, use talosctl kubeconfig", do: func(w *world, _ string) {
+			w.Kube.PrependReactor("create", "clusterrolebindings", clienttesting.ObjectReaction(w.Kube.Tracker()))
+		}}},
+	},
 	{
 		name: "RotationOfSilentMachine", begin: rotating(func(w *world) { w.box("w-1").Down = "no route to host" }),
 		told: saidBy("authority"), ends: succeeded("authority"),

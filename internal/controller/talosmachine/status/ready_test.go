@@ -111,7 +111,7 @@ func TestReadyConditionWithStaleEtcdData(t *testing.T) {
 				t.Errorf("\n%s\nIt says %q, want a hint: %t", tc.reason, said, tc.want)
 			}
 			if got := strings.Contains(said, "has failed (no space)") &&
-				strings.Contains(strings.ToLower(said), "reboot the machine"); got != tc.failed {
+				(strings.Contains(said, "reboot the machine") || strings.Contains(said, "automatically with a reboot")); got != tc.failed {
 				t.Errorf("\n%s\nIt says %q, want what its etcd service says: %t", tc.reason, said, tc.failed)
 			}
 		})
@@ -121,7 +121,7 @@ func TestReadyConditionWithStaleEtcdData(t *testing.T) {
 // TestReadyConditionWithFailedEtcd checks that Ready has a next step if the etcd service failed before its member was observed.
 func TestReadyConditionWithFailedEtcd(t *testing.T) {
 	const (
-		waited = `. Its etcd service has failed (no space), because the cluster was not bootstrapped in time. Reboot the machine when the cluster is ready for Bootstrap`
+		waited = `. Its etcd service has failed (no space), because the cluster was not bootstrapped in time. Resumes automatically with a reboot when all control planes are approved`
 		failed = `, and Talos restarts it only after a reboot. See talosctl service etcd and talosctl dmesg, correct the cause, and reboot the machine`
 	)
 	cases := map[string]struct {
