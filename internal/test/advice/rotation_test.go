@@ -112,6 +112,7 @@ func (w *world) rotatesKubernetesCA() {
 // swapsKubernetesCA starts an unconfirmed rotation in a topology whose controller manager does not run.
 func swapsKubernetesCA(w *world) {
 	composing(1, unchanged, "cp-1")(w)
+	w.must(w.Kube.Tracker().Add(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "kube-root-ca.crt"}}))
 	w.rotates("authority", "Kubernetes")
 	w.editOperation("authority", func(s *v1alpha1.TalosOperationSpec) { s.Confirm = "" })
 	w.await("phase Swap has started", isInPhase("Kubernetes/Swap"))
@@ -147,7 +148,7 @@ var rotationStories = []story{
 	{
 		name: "RootCAIsNotPublished", begin: swapsKubernetesCA, told: saidBy("authority"), ends: succeeded("authority"),
 		ways: []follow{{
-			words: "waiting until the ConfigMap kube-root-ca.crt has the new CA (configmaps \"kube-root-ca.crt\" not found). If this persists, " +
+			words: "waiting until the ConfigMap kube-root-ca.crt has the new CA (it still has the old one). If this persists, " +
 				"check the logs of kube-controller-manager",
 			do: func(w *world, told string) { w.publishRootCA(); confirmRestarts(w, told) },
 		}},
