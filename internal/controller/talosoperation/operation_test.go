@@ -675,7 +675,7 @@ func TestRenewCredentials(t *testing.T) {
 	}
 	publish(func(c *v1alpha1.TalosCluster) { delete(c.Annotations, v1alpha1.AnnotationRenewCredentials) })
 	op := w.until("it is over", w.is(v1alpha1.OperationSucceeded))
-	const want = "Renewed the kubeconfig and talosconfig in the connection Secret of TalosCluster prod"
+	const want = "Renewed the credentials of TalosCluster prod"
 	for _, got := range []string{op.Status.Message, op.Status.GetCondition(v1alpha1.TypeSucceeded).Message} {
 		if got != want {
 			t.Errorf("final message: got %q, want %q", got, want)

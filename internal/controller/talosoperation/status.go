@@ -223,7 +223,7 @@ func (p *reconcileState) markFinished() {
 			"%s. To retry, set the annotation %s of this operation to a new value, such as the date",
 			p.record.Why, v1alpha1.AnnotationRetry)
 	case p.op.Spec.Kind == v1alpha1.OperationRenewCredentials:
-		message = "Renewed the kubeconfig and talosconfig in the connection Secret of TalosCluster " + p.op.Spec.ClusterRef.Name
+		message = "Renewed the credentials of TalosCluster " + p.op.Spec.ClusterRef.Name
 	case p.record.Replaces != "":
 		message = fmt.Sprintf("The CA of the %s API was rotated, and only the new CA is trusted", p.op.Spec.Authority)
 	case p.record.Restore.Founder != "":
