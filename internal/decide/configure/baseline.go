@@ -1,6 +1,8 @@
 package configure
 
 import (
+	"slices"
+
 	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
@@ -38,6 +40,9 @@ func (h change) nextParts() facts.Names {
 	names, last := h.Machine.WorkingParts().List(), h.c.Last
 	if (last.Phase.IsOpen() || last.Recovering) && last.Phase != phase.Postponed {
 		names = append(names, last.WorkedBefore.List()...)
+	}
+	if h.c.next().CutsOffPods {
+		names = slices.DeleteFunc(names, func(part string) bool { return part != facts.APIPortPart })
 	}
 	return facts.NamesOf(names...)
 }

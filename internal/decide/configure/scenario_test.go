@@ -244,6 +244,9 @@ var configs = map[string]Config{
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
 		Change: "c2", Last: Last{Phase: phase.Tried, Change: "c1", WorkedBefore: "cni"}, Underway: true,
 	},
+	"swaps-ca": {
+		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false), Change: "c1", SwapsKubernetesCA: true,
+	},
 	"older":           upgrade(Upgrade{}, Config{}),
 	"older-at-reboot": upgrade(Upgrade{WithReboot: true}, Config{}),
 	"saves": {

@@ -64,6 +64,9 @@ type Config struct {
 	KeepsKubernetes bool
 	// Irreversible is true if the configuration upgrades the API server to a version whose data the previous version cannot read.
 	Irreversible bool
+	// SwapsKubernetesCA is true if the API server gets a certificate from a new CA. Pods then fail until all API servers have one and the
+	// pods restart, so neither DaemonSets nor rollout checks can show whether the change works.
+	SwapsKubernetesCA bool
 	// HasSnapshotStore is true if a store for etcd snapshots is configured.
 	HasSnapshotStore bool
 
@@ -118,6 +121,7 @@ func (c Config) next() rollout.Change {
 	}
 	return rollout.Change{
 		ID: c.ID(), Talos: c.Upgrade.Version, PrecedesUpgrade: c.KeepsKubernetes && !c.IsUpgrade(), PatchVersions: c.PatchVersions,
+		CutsOffPods: c.SwapsKubernetesCA && !c.IsUpgrade(),
 	}
 }
 

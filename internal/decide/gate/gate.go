@@ -18,6 +18,8 @@ const (
 	Change Work = 1 << iota
 	// ChangeInService is a Change of a machine whose Node has taken workloads.
 	ChangeInService
+	// CheckedChange is a ChangeInService that needs the rollout checks.
+	CheckedChange
 	// VersionChange is a Change that moves the machine to the desired versions, and TalosUpgrade is one that installs Talos.
 	VersionChange
 	TalosUpgrade
@@ -81,7 +83,7 @@ var gates = []gate{
 			"Resumes automatically when a window opens",
 	},
 	{
-		stops:  ChangeInService,
+		stops:  CheckedChange,
 		reason: reasons.CheckUnmet,
 		cause:  func(p state) string { return p.UnmetCheck },
 		message: "Changes start only when spec.forProvider.rollout.checks of TalosCluster %[1]s pass: %[2]s. " +

@@ -32,6 +32,8 @@ type Change struct {
 	Talos string
 	// PrecedesUpgrade is true for a configuration change that keeps the running versions, although the spec has newer ones.
 	PrecedesUpgrade bool
+	// CutsOffPods is true for a change after which pods are expected to fail, so that rollout checks do not apply.
+	CutsOffPods bool
 	// PatchVersions has the form of facts.Config.PatchVersions.
 	PatchVersions facts.Names
 }
@@ -102,6 +104,9 @@ func (r *candidate) awaitGates() step.Decision {
 	var w gate.Work
 	if !r.isUnused() {
 		w |= gate.ChangeInService
+	}
+	if !r.isUnused() && !r.change.CutsOffPods {
+		w |= gate.CheckedChange
 	}
 	if !r.change.PrecedesUpgrade {
 		w |= gate.VersionChange

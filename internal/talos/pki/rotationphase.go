@@ -51,3 +51,12 @@ func configuredCAs(c config.Provider, of CAKind) []*cryptox509.PEMEncodedCertifi
 	}
 	return append([]*cryptox509.PEMEncodedCertificate{{Crt: main.MachineConfig.MachineCA.Crt}}, main.MachineConfig.MachineAcceptedCAs...)
 }
+
+// SwapsKubernetesCA reports whether the API server of a configuration has yet to enter the current phase Swap.
+func (b *Bundle) SwapsKubernetesCA(config []byte) bool {
+	if b.rotation == nil || b.rotation.Of != KubernetesCA || b.rotation.Phase != RotationSwap {
+		return false
+	}
+	phase, err := b.PhaseOf(config)
+	return err == nil && phase == RotationAccept
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
@@ -116,6 +117,19 @@ func swapsKubernetesCA(w *world) {
 	w.rotates("authority", "Kubernetes")
 	w.editOperation("authority", func(s *v1alpha1.TalosOperationSpec) { s.Confirm = "" })
 	w.await("phase Swap has started", isInPhase("Kubernetes/Swap"))
+}
+
+// TestKubernetesCAIsSwappedDespiteFailingCheck has a check that depends on a pod, which loses the API with the first control plane.
+func TestKubernetesCAIsSwappedDespiteFailingCheck(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.grown(1, "cp-1")
+	w.rotatesKubernetesCA()
+	w.await("phase Swap has started", isInPhase("Kubernetes/Swap"))
+	w.editCluster(func(c *v1alpha1.TalosCluster) {
+		c.Spec.ForProvider.Rollout.Checks = []v1alpha1.RolloutCheck{{APIVersion: "v1", Kind: "ConfigMap", Name: "absent", Expression: "true"}}
+	})
+	w.await("phase Drop has started", isInPhase("Kubernetes/Drop"))
 }
 
 // isInPhase reports whether the TalosCluster shows a rotation phase, such as Talos/Swap.
