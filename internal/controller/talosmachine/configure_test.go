@@ -44,13 +44,15 @@ func newConfigured(t *testing.T, controlPlanes, workers []string) *bench {
 }
 
 // rendered is the configuration that is declared for a machine.
-func (b *bench) rendered(name string) []byte {
+func (b *bench) rendered(name string) []byte { return b.renderedFor(name, "v1.13.9") }
+
+func (b *bench) renderedFor(name, version string) []byte {
 	b.t.Helper()
 	m := b.get(name)
 	e, err := b.conn.open(context.Background(), m)
 	b.must(err)
 	e.observed.Image = facts.Of(talos.Image{})
-	config, err := e.subject(m).Render(context.Background(), "v1.13.9")
+	config, err := e.subject(m).Render(context.Background(), version)
 	b.must(err)
 	return config.Bytes
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/survey/drift"
+	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 // parts holds the dependencies that all reconciles share.
@@ -130,7 +131,10 @@ func (e *external) isTearingDown(mg *v1alpha1.TalosMachine) bool {
 }
 
 func (e *external) subject(mg *v1alpha1.TalosMachine) drift.Subject {
-	return drift.Subject{Reader: e.reader, Access: e.clients, Cluster: e.cluster, Machine: mg, Observation: e.observed.Observation}
+	return drift.Subject{
+		Reader: e.reader, Access: e.clients, Cluster: e.cluster, Machine: mg, Observation: e.observed.Observation,
+		ReadConfig: func(ctx context.Context, at string) (talos.Config, error) { return e.clients.Machine(at).Config(ctx) },
+	}
 }
 
 // surveyCluster returns uncached facts with the machine as the target.

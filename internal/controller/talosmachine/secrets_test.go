@@ -8,12 +8,16 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
+	talosv1alpha1 "github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -21,6 +25,7 @@ import (
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/ichorctl/preview"
 	"github.com/maesh/provider-ichor/internal/ichorctl/support"
@@ -140,11 +145,16 @@ var secretPlaces = []string{
 
 // TestValuesFromSecretsAreNeverVisible adds a value from a Secret, replaces it and removes it. Talos may reject each configuration.
 func TestValuesFromSecretsAreNeverVisible(t *testing.T) {
-	for seed, place := range append(secretPlaces, secretPlaces...) {
+	places, paths := slices.Clone(secretPlaces), rand.New(rand.NewPCG(1, 1)) //nolint:gosec // The test must be repeatable.
+	for range 30 {
+		places = append(places, randomPlace(paths))
+	}
+	for seed, place := range append(places, places...) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
+			t.Log(place)
 			random := rand.New(rand.NewPCG(uint64(seed), 1)) //nolint:gosec // The test must be repeatable.
-			b, isVariable := newConfigured(t, four[:1], nil), seed >= len(secretPlaces)
+			b, isVariable := newConfigured(t, four[:1], nil), seed >= len(places)
 			b.pass("cp-1")
 			var values []string
 			for _, step := range []string{"add", "replace", "remove"} {
@@ -208,4 +218,82 @@ func TestSecretVariableIsAppliedAndTheRestIsShown(t *testing.T) {
 	if b.rollOut(four[:1]); len(b.has("17")) != 1 {
 		t.Error("the machine lacks the value from the Secret")
 	}
+}
+
+// TestEncryptionKeysFitAllControlPlanes skips ahead after each step of a rotation has reached only the first control plane.
+func TestEncryptionKeysFitAllControlPlanes(t *testing.T) {
+	b := newConfigured(t, four[:3], nil)
+	b.bundle = b.bundle.WithHistory("v1.14.1")
+	old := "{name: key2, secret: " + b.bundle.EncryptionSecret() + "}"
+	const next = "{name: key3, secret: MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=}"
+	setKeys := func(keys string, machines ...string) {
+		const kind = "apiVersion: v1alpha1\nkind: KubeEtcdEncryptionConfig\n"
+		b.editCluster(func(c *v1alpha1.TalosCluster) {
+			c.Spec.ForProvider.Versions.Talos, c.Spec.ForProvider.RetiredEncryptionKeys = "v1.14.1", []string{"key2"}
+			c.Spec.ForProvider.ConfigPatches = []v1alpha1.ClusterConfigPatch{
+				{ConfigPatch: v1alpha1.ConfigPatch{Inline: kind + "$patch: delete"}},
+				{ConfigPatch: v1alpha1.ConfigPatch{
+					Inline: kind + "config: {resources: [{resources: [secrets], providers: [{secretbox: {keys: [" + keys + "]}}]}]}",
+				}},
+			}
+		})
+		for _, name := range machines {
+			x := b.Machine(name)
+			x.Talos, x.Active = "v1.14.1", b.renderedFor(name, "v1.14.1")
+			x.Persistent = x.Active
+		}
+	}
+	setKeys(old, four[:3]...)
+	setKeys(old+", "+next, "cp-1")
+	setKeys(next + ", " + old)
+	b.wantConfigMessage("cp-1", "must fit those of cp-2: it lacks the first key")
+	setKeys(old+", "+next, four[:3]...)
+	setKeys(next+", "+old, "cp-1")
+	setKeys(next)
+	b.wantConfigMessage("cp-1", "must fit those of cp-2: it still writes with a key")
+	setKeys(next+", "+old, four[:3]...)
+	setKeys(next)
+	b.Machine("cp-3").Down = "no route to host"
+	if b.wantConfigMessage("cp-1", "must fit those of cp-3"); len(b.sent()) > 0 {
+		t.Errorf("sent %q", b.sent())
+	}
+	b.Machine("cp-3").Down = ""
+	if b.pass("cp-1"); b.condition("cp-1", v1alpha1.TypeConfigApplied).Reason == reasons.ConfigRejected {
+		t.Error("the last step is refused")
+	}
+}
+
+// randomPlace returns a patch with one value at a random path of a Talos document. The value may have the wrong type.
+func randomPlace(random *rand.Rand) string {
+	kinds := strings.Fields(`RegistryMirrorConfig RegistryTLSConfig RegistryAuthConfig LinkConfig BondConfig WireguardConfig UserVolumeConfig
+		VolumeConfig ExtensionServiceConfig SideroLinkConfig EventSinkConfig TrustedRootsConfig ResolverConfig NetworkRuleConfig`)
+	header, document := "", any(talosv1alpha1.Config{})
+	if i := random.IntN(3 * len(kinds)); i < len(kinds) {
+		header = "apiVersion: v1alpha1\nkind: " + kinds[i] + "\n"
+		empty, _ := configloader.NewFromBytes([]byte(header))
+		document = empty.Documents()[0]
+	}
+	for {
+		if value := randomValue(random, reflect.TypeOf(document)); strings.HasPrefix(value, "{") {
+			return header + strings.TrimSuffix(value[1:], "}")
+		}
+	}
+}
+
+// randomValue returns YAML for a type, with a placeholder in one of its leaves.
+func randomValue(random *rand.Rand, t reflect.Type) string {
+	switch kind := t.Kind(); {
+	case kind == reflect.Pointer:
+		return randomValue(random, t.Elem())
+	case kind == reflect.Slice && t.Elem().Kind() != reflect.Uint8:
+		return "[" + randomValue(random, t.Elem()) + "]"
+	case kind == reflect.Map:
+		return "{key: " + randomValue(random, t.Elem()) + "}"
+	case kind == reflect.Struct && t.NumField() > 0:
+		f := t.Field(random.IntN(t.NumField()))
+		if name, _, _ := strings.Cut(f.Tag.Get("yaml"), ","); name != "" {
+			return "{" + name + ": " + randomValue(random, f.Type) + "}"
+		}
+	}
+	return `"%s"`
 }

@@ -299,8 +299,10 @@ func (c *comparison) compareActive(ctx context.Context) error {
 	c.desired, c.result.Desired, c.result.Diff = desired, desired.Bytes, facts.Of(active.Explained())
 	const maxDeferred = 3
 	c.result.Deferred = strings.Join(active.Deferred[:min(len(active.Deferred), maxDeferred)], ". ")
-	c.setDifference(active, desired, running)
-	return nil
+	if c.setDifference(active, desired, running); active.Equal {
+		return nil
+	}
+	return c.checkPeerKeys(ctx, c.Facts.APIServers(), desired, running)
 }
 
 // setDifference describes the change from the running configuration to the desired one.
@@ -315,6 +317,8 @@ func (c *comparison) setDifference(active machineconfig.Comparison, desired, run
 	config.Drain = !active.Equal &&
 		(!upgrade.SameMinor(desired.KubeletVersion(), running.KubeletVersion()) || c.replacesNode(desired, running))
 	config.Irreversible = !upgrade.SameMinor(running.APIServerVersion(), desired.APIServerVersion())
+	config.SwapsKubernetesCA = !active.Equal && c.Machine.Spec.ForProvider.Role == v1alpha1.RoleControlPlane &&
+		c.Access.Bundle().SwapsKubernetesCA(running.Bytes)
 }
 
 // replacesNode reports whether the kubelet may register another Node. A Node that may belong to another machine is never drained, and a

@@ -32,7 +32,9 @@ func (s Subject) FirstConfig(ctx context.Context) (config *machineconfig.Config,
 	if err != nil {
 		return nil, screen, screen.HideError(s.explainRejection(ctx, err))
 	}
-	_, err = s.review(in, config, nil)
+	if _, err = s.review(in, config, nil); err == nil {
+		err = s.checkPeerKeys(ctx, s.servers, config, nil)
+	}
 	return config, screen, screen.HideError(cmp.Or(err, s.checkFirstImage(in, config), s.checkStorage(config), s.checkLinks(config)))
 }
 

@@ -49,7 +49,8 @@ func (s Subject) WithPeers(f facts.Cluster) Subject {
 			s.peers = append(s.peers, m.Config)
 		}
 	}
-	for _, m := range f.APIServers() {
+	s.servers = f.APIServers()
+	for _, m := range s.servers {
 		// A new machine may report its boot medium.
 		if m.ID != facts.MachineID(s.Machine.GetUID()) && !m.Deleting && (m.Joined != "" || f.Bootstrapped == "") {
 			s.Members = append(s.Members, m.LastVersion)

@@ -15,6 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
@@ -36,12 +37,16 @@ type Subject struct {
 	Cluster *v1alpha1.TalosCluster
 	Machine *v1alpha1.TalosMachine
 	survey.Observation
+	// ReadConfig reads the configuration of another machine of the cluster.
+	ReadConfig func(ctx context.Context, address string) (talos.Config, error)
 	// Members lists the Talos versions of the other control planes. Only FirstConfig needs it.
 	Members []string
 	// Voters is like Members, but only has the healthy etcd voters. Other machines may report the version of their boot medium.
 	Voters []string
 	// peers are the other machines that have joined.
 	peers []facts.Config
+	// servers are the control planes that run an API server.
+	servers []facts.Machine
 	// patchVersions receives the resource version of each Secret and ConfigMap that is read. It may be nil.
 	patchVersions *[]string
 }

@@ -1,6 +1,7 @@
 package machineconfig
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -111,4 +112,34 @@ func (in *Input) lostKey(have, want []encryptionKey) string {
 		}
 	}
 	return ""
+}
+
+// DependsOnPeerKeys reports whether the other API servers must be checked before a control plane gets a configuration: it writes Secrets
+// with another key than before, or drops a key. running is nil for a first configuration.
+func (c *Config) DependsOnPeerKeys(running *Config) bool {
+	want := encryptionKeys(c.raw())
+	if running == nil {
+		return doctree.Find(c.raw(), k8s.KubeEtcdEncryptionConfig) != nil
+	}
+	have := encryptionKeys(running.raw())
+	return !canRead(want, have) || !slices.Equal(writingKey(have), writingKey(want))
+}
+
+// CheckPeerKeys returns an error unless two API servers can read the Secrets that the other one writes.
+func (c *Config) CheckPeerKeys(peer *Config) error {
+	own, other := encryptionKeys(c.raw()), encryptionKeys(peer.raw())
+	switch {
+	case !canRead(other, writingKey(own)):
+		return errors.New("it lacks the first key. Add that key as the last key first, and wait until that is rolled out")
+	case !canRead(own, writingKey(other)):
+		return errors.New("it still writes with a key that the patches remove. Keep that key until the new order is rolled out")
+	}
+	return nil
+}
+
+// writingKey returns the key that encrypts new Secrets, if there is one.
+func writingKey(keys []encryptionKey) []encryptionKey { return keys[:min(1, len(keys))] }
+
+func canRead(keys, written []encryptionKey) bool {
+	return !slices.ContainsFunc(written, func(k encryptionKey) bool { return !slices.Contains(keys, k) })
 }
