@@ -29,7 +29,7 @@ DEMO_GCFLAGS  ?=
 # The short path is the default, unless FULL or DEMO_FLAGS selects the chapters.
 DEMO_SHORT     = $(or $(SHORT),$(if $(FULL)$(filter --only% --short,$(DEMO_FLAGS)),,1))
 # The paths that make generate and go mod tidy write. A new kind appears there as an untracked file, which git diff does not report.
-GENERATED      = apis package $(patsubst %,docs/reference/%.md,api conditions ichorctl metrics provider-flags rules) go.mod go.sum
+GENERATED      = apis package $(patsubst %,docs/reference/%.md,api conditions ichorctl metrics provider-flags rules) examples/gitops go.mod go.sum
 TEST_TIMEOUT  ?= 45m
 TEST_PARALLEL ?= 2
 BENCH_SIZES   ?= $(if $(SHORT),500,100$(comma)1000$(comma)5000$(comma)10000)

@@ -98,6 +98,8 @@ const (
 	// MembershipUnknown means that the machine is in maintenance mode, and that the provider cannot determine whether it was a cluster
 	// member.
 	MembershipUnknown = "MembershipUnknown"
+	// WaitingForCNI means that the Node is not ready, because it has no pod network.
+	WaitingForCNI = "WaitingForCNI"
 	// APIUnavailable means that the Kubernetes API of the cluster is unreachable.
 	APIUnavailable = "APIUnavailable"
 )
@@ -194,6 +196,34 @@ const (
 	NotApplied = "NotApplied"
 	// Rebooting means that the machine was drained and is rebooting to apply its new configuration.
 	Rebooting = "Rebooting"
+)
+
+// Reasons for a wait on a machine. They appear in status.atProvider.config.waitsFor of a TalosMachine.
+const (
+	// WaitingForReboot means that the machine is shutting down or booting.
+	WaitingForReboot = "WaitingForReboot"
+	// WaitingForMachine means that the machine has booted but is not yet as healthy as it was before.
+	WaitingForMachine = "WaitingForMachine"
+)
+
+// `InService` reasons (TalosMachine). While the drain is blocked or has not started, the condition has the reason of that wait.
+const (
+	// OutOfService means that the Node is cordoned, and that the machine may be turned off. It is also a reason of Ready.
+	OutOfService = "OutOfService"
+	// LeavingService means that the Node is being drained.
+	LeavingService = "LeavingService"
+	// ReturningToService means that the Node stays cordoned until the machine is ready and up to date.
+	ReturningToService = "ReturningToService"
+)
+
+// Problem reasons (TalosCluster and topology). An entry of status.problems can also have the reason of any condition.
+const (
+	// Stalled means that work has made no progress for 30 minutes, or that no queued work has started for five minutes.
+	Stalled = "Stalled"
+	// NotReconciled means that the latest spec has not been reconciled yet.
+	NotReconciled = "NotReconciled"
+	// ProviderSilent means that ichorctl cannot confirm that the provider is running. The provider never publishes this reason.
+	ProviderSilent = "ProviderSilent"
 )
 
 // Removable reasons (TalosMachine). These reasons appear when the condition is True, and on a Removal condition that is not blocked.

@@ -82,6 +82,9 @@ const (
 	// AnnotationCordonedBy on a workload Node holds the UID of the object for which the provider cordoned the Node. The provider only
 	// uncordons Nodes that it cordoned.
 	AnnotationCordonedBy = Group + "/cordoned-by"
+	// AnnotationOutOfService on a workload Node marks the cordon of a machine that is out of service. The value is drained, or cordoned if
+	// the kubelet was down.
+	AnnotationOutOfService = Group + "/out-of-service"
 
 	// AnnotationCordonedAt on a workload Node holds the time of the provider's cordon, in RFC 3339 format.
 	AnnotationCordonedAt = Group + "/cordoned-at"

@@ -25,6 +25,10 @@ type DrainBlocker struct {
 	// Budget is the name of the PodDisruptionBudget that protects the pod.
 	// +optional
 	Budget string `json:"budget,omitempty"`
+	// Permanent is true if only a user can end the cause. Other causes may end when more pods become ready.
+	// +optional
+	Permanent bool `json:"permanent,omitempty"`
+
 	// Message describes the state of the budget and the next step. Without a budget, it names the pods and the cause.
 	Message string `json:"message"`
 }

@@ -46,6 +46,8 @@ const (
 	// TypeRemovable on a TalosMachine reports whether the guards would allow its removal now. Check it before you delete the machine.
 	TypeRemovable xpv2.ConditionType = "Removable"
 
+	// TypeInService on a TalosMachine is False from when it is taken out of service until it has returned. Other machines lack it.
+	TypeInService xpv2.ConditionType = "InService"
 	// TypePlanned on a TalosOperation reports whether the operation may start, or continue with the next machine.
 	TypePlanned xpv2.ConditionType = "Planned"
 

@@ -1,6 +1,10 @@
 package v1alpha1
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	"fmt"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
 
 // TalosMachineObservation is the observed state of a Talos machine.
 type TalosMachineObservation struct {
@@ -230,6 +234,12 @@ type MachineConfigObservation struct {
 	// Stopped describes why the change waits for a confirmation.
 	// +optional
 	Stopped string `json:"stopped,omitempty"`
+	// WaitsFor is the reason why the pending change cannot take its next step, such as DrainBlocked or the refusal of a guard.
+	// +optional
+	WaitsFor string `json:"waitsFor,omitempty"`
+	// LastInSync identifies the spec that an unreachable machine ran when it last responded. It is empty if a change was pending.
+	// +optional
+	LastInSync string `json:"lastInSync,omitempty"`
 	// Changed is when the machine last became healthy after a configuration change or an upgrade.
 	// +optional
 	Changed *metav1.Time `json:"changed,omitempty"`
@@ -268,4 +278,9 @@ type RemovalObservation struct {
 	// Message describes the current step. If the step is blocked, it gives the cause and the next step.
 	// +optional
 	Message string `json:"message,omitempty"`
+}
+
+// SpecRevision returns a value for MachineConfigObservation.LastInSync, from the inputs of a comparison.
+func SpecRevision(clusterGeneration, generation int64, kubelets, rotation string) string {
+	return fmt.Sprintf("%d,%d,%s,%s", clusterGeneration, generation, kubelets, rotation)
 }

@@ -234,6 +234,11 @@ type TalosClusterObservation struct {
 	// +optional
 	Versions ObservedVersions `json:"versions,omitempty"`
 
+	// OutOfService names the TalosMachines that are out of service.
+	// +optional
+	// +listType=set
+	OutOfService []string `json:"outOfService,omitempty"`
+
 	// CredentialsExpireAt is when the published kubeconfig and talosconfig expire. The provider renews them after half of their lifetime.
 	// +optional
 	CredentialsExpireAt *metav1.Time `json:"credentialsExpireAt,omitempty"`
@@ -345,6 +350,12 @@ type TalosClusterSpec struct {
 // A TalosClusterStatus represents the observed state of a TalosCluster.
 type TalosClusterStatus struct {
 	xpv2.ManagedResourceStatus `json:",inline"`
+	Summary                    `json:",inline"`
+
+	// Heartbeat is a Lease as namespace/name that the provider renews while it runs. The state is outdated if that Lease is.
+	// +optional
+	Heartbeat string `json:"heartbeat,omitempty"`
+
 	// AtProvider is the observed state of the cluster.
 	// +optional
 	AtProvider TalosClusterObservation `json:"atProvider,omitempty"`
@@ -357,6 +368,7 @@ type TalosClusterStatus struct {
 // +kubebuilder:resource:scope=Namespaced,categories={crossplane,managed,ichor},shortName=tc
 // +kubebuilder:printcolumn:name="READY",type="string",JSONPath=".status.conditions[?(@.type=='Ready')].status"
 // +kubebuilder:printcolumn:name="SYNCED",type="string",JSONPath=".status.conditions[?(@.type=='Synced')].status"
+// +kubebuilder:printcolumn:name="STATE",type="string",JSONPath=".status.state"
 // +kubebuilder:printcolumn:name="DECLARED",type="integer",JSONPath=".spec.forProvider.controlPlane.count"
 // +kubebuilder:printcolumn:name="APPROVED",type="integer",JSONPath=".status.atProvider.controlPlanes.approved"
 // +kubebuilder:printcolumn:name="VOTERS",type="string",JSONPath=".status.atProvider.controlPlanes.voters"

@@ -50,6 +50,11 @@ type TalosMachineParameters struct {
 	// +optional
 	Approved bool `json:"approved,omitempty"`
 
+	// OutOfService takes the machine out of service for a repair. The provider drains its Node, and you can then turn it off. Rollouts
+	// continue without it. Remove the field to return the machine. Default: false.
+	// +optional
+	OutOfService bool `json:"outOfService,omitempty"`
+
 	// Address is the IP address or hostname of the machine's Talos API, with an optional port. The default port is 50000. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
@@ -296,7 +301,7 @@ type TalosMachineStatus struct {
 // +kubebuilder:printcolumn:name="VERSION",type="string",JSONPath=".status.atProvider.talosVersion"
 // +kubebuilder:printcolumn:name="ETCD",type="string",JSONPath=".status.atProvider.etcd.state"
 // +kubebuilder:printcolumn:name="CONFIG",type="string",JSONPath=".status.atProvider.config.state"
-// +kubebuilder:printcolumn:name="REMOVABLE",type="string",JSONPath=".status.conditions[?(@.type=='Removable')].reason"
+// +kubebuilder:printcolumn:name="REMOVABLE",type="string",JSONPath=".status.conditions[?(@.type=='Removable')].reason",priority=1
 // +kubebuilder:printcolumn:name="REMOVAL",type="string",JSONPath=".status.conditions[?(@.type=='Removal')].reason"
 // +kubebuilder:printcolumn:name="CLUSTER",type="string",JSONPath=".spec.forProvider.clusterRef.name",priority=1
 // +kubebuilder:printcolumn:name="UUID",type="string",JSONPath=".status.atProvider.uuid",priority=1

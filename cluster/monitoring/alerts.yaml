@@ -40,6 +40,8 @@ groups:
           sum by (namespace, cluster) (ichor_etcd_voters{healthy="true"})
             == floor(sum by (namespace, cluster) (ichor_etcd_voters) / 2) + 1
           and sum by (namespace, cluster) (ichor_etcd_voters) > 1
+          unless (sum by (namespace, cluster) (ichor_etcd_voters{healthy="out_of_service"}) > 0
+            and sum by (namespace, cluster) (ichor_etcd_voters{healthy="false"}) == 0)
         for: 15m
         labels: {severity: critical}
         annotations:
@@ -58,6 +60,15 @@ groups:
             Unhealthy voters: {{ $value }}. Disruptions of other control planes are refused (OtherMemberUnhealthy) until all voters
             are healthy.
           runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichoretcdvoterunhealthy
+      - alert: IchorClusterNeedsAction
+        expr: max by (namespace, cluster, state) (ichor_cluster_state{state=~"Blocked|Degraded"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster {{ $labels.namespace }}/{{ $labels.cluster }} is {{ $labels.state }}
+          description: >-
+            `ichorctl status` lists each problem with its next step.
+          runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorclusterneedsaction
       - alert: IchorDisruptionStuck
         # The holder label includes the resource name after the lock has been held for ten minutes.
         expr: max by (namespace, cluster, holder) (ichor_lock_held{holder=~".+/.+"}) == 1
@@ -138,6 +149,8 @@ groups:
         expr: |
           sum by (gvk) (crossplane_managed_resource_exists{gvk=~"ichor.maesh.dev/.*"})
             - sum by (gvk) (crossplane_managed_resource_ready{gvk=~"ichor.maesh.dev/.*"}) > 0
+          unless on (gvk) sum by (gvk) (crossplane_managed_resource_exists{gvk=~"ichor.maesh.dev/.*TalosMachine"})
+            - sum by (gvk) (crossplane_managed_resource_ready) <= scalar(sum(ichor_machines_out_of_service))
         for: 30m
         labels: {severity: warning}
         annotations:

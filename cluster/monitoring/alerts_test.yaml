@@ -291,3 +291,26 @@ tests:
                 If the provider is down, nothing is reconciled and deletions are refused. Check the provider pods and the scrape
                 configuration.
               runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorproviderabsent
+  - name: a control plane is out of service, and another cluster is blocked
+    interval: 1m
+    input_series:
+      - {series: 'ichor_etcd_voters{namespace="default",cluster="prod",healthy="true"}', values: '2x40'}
+      - {series: 'ichor_etcd_voters{namespace="default",cluster="prod",healthy="false"}', values: '0x40'}
+      - {series: 'ichor_etcd_voters{namespace="default",cluster="prod",healthy="out_of_service"}', values: '1x40'}
+      - {series: 'ichor_machines_out_of_service{namespace="default",cluster="prod"}', values: '1x40'}
+      - {series: 'crossplane_managed_resource_exists{gvk="ichor.maesh.dev/v1alpha1, Kind=TalosMachine"}', values: '5x40'}
+      - {series: 'crossplane_managed_resource_ready{gvk="ichor.maesh.dev/v1alpha1, Kind=TalosMachine"}', values: '4x40'}
+      - {series: 'ichor_cluster_state{namespace="default",cluster="prod",state="Healthy"}', values: '1x40'}
+      - {series: 'ichor_cluster_state{namespace="default",cluster="other",state="Blocked"}', values: '1x40'}
+    alert_rule_test:
+      - {eval_time: 40m, alertname: IchorEtcdNoSpareVoter}
+      - {eval_time: 40m, alertname: IchorResourcesNotReady}
+      - eval_time: 40m
+        alertname: IchorClusterNeedsAction
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: default, cluster: other, state: Blocked}
+            exp_annotations:
+              summary: The cluster default/other is Blocked
+              description: >-
+                `ichorctl status` lists each problem with its next step.
+              runbook_url: https://github.com/maesh/provider-ichor/blob/main/docs/troubleshooting.md#ichorclusterneedsaction

@@ -78,7 +78,10 @@ func newProvider(f *options, log logging.Logger, failed context.CancelCauseFunc)
 		return nil, err
 	}
 	options.Shard, options.ManagementCA = watched, managementCA
-	if err := controller.SetupGated(mgr, options, failed); err != nil {
+	if options.Heartbeat, err = setupHeartbeat(mgr, f, watched); err == nil {
+		err = controller.SetupGated(mgr, options, failed)
+	}
+	if err != nil {
 		options.Pool.Close()
 		return nil, err
 	}
@@ -157,7 +160,7 @@ func newManager(cfg *rest.Config, f *options, watched shard.Shard) (ctrl.Manager
 		Controller: ctrlconfig.Controller{CacheSyncTimeout: initialListTimeout},
 
 		LeaderElection:                      f.leaderElection || replicaLock != nil,
-		LeaderElectionID:                    "crossplane-leader-election-provider-ichor" + watched.Suffix(),
+		LeaderElectionID:                    leaderLease + watched.Suffix(),
 		LeaderElectionNamespace:             f.namespace,
 		LeaderElectionResourceLock:          "leases",
 		LeaderElectionResourceLockInterface: replicaLock, // In a ring, each replica has its own Lease.

@@ -12,112 +12,112 @@ data:
   # With label tracking, composed resources inherit the label, and Argo CD tries to prune them because they are not in Git.
   application.resourceTrackingMethod: annotation
 
-  # Degraded needs user action and fails a sync. Progressing covers work in progress and waits that end automatically.
-  resource.customizations.health.ichor.maesh.dev_TalosCluster: &provider |
+  # Degraded needs user action and fails a sync. Progressing covers work in progress and waits that end automatically. A cluster that
+  # only lacks a CNI is Healthy, so that a later sync wave can install it. make generate writes the lists of reasons.
+  resource.customizations.health.ichor.maesh.dev_TalosCluster: &state |
+    local paused = {
+      MachineReadOnly = true, PausedByUser = true, ReconcilePaused = true, RolloutPaused = true}
+    local status, conditions = obj.status or {}, {}
+    for _, c in ipairs(status.conditions or {}) do
+      conditions[c.type] = c
+    end
+    local synced, valid = conditions.Synced, conditions.Valid
+    local function health(word, cause)
+      return { status = word, message = cause.reason .. ": " .. (cause.message or "") }
+    end
+    if synced ~= nil and paused[synced.reason] then
+      return { status = "Suspended", message = "Paused: the resource is not reconciled" }
+    end
+    -- A claim is synced before its composite is reconciled, so its state may describe the previous spec.
+    local claim = obj.kind == "TalosTopologyClaim" and (conditions.ClaimObserved or {})
+    if synced == nil or (synced.observedGeneration or obj.metadata.generation) ~= obj.metadata.generation or
+        (claim and claim.status ~= "Unknown" and claim.message ~= "Generation " .. tostring(obj.metadata.generation)) then
+      return { status = "Progressing", message = "The latest change has not been reconciled yet" }
+    end
+    if valid ~= nil and valid.status == "False" then
+      return health("Degraded", valid)
+    end
+    -- Crossplane may not have published the state of a topology that it cannot sync.
+    if obj.kind ~= "TalosCluster" and synced.status == "False" then
+      return health("Degraded", synced)
+    end
+    local pause, wait, cni
+    for _, p in ipairs(status.problems or {}) do
+      if p.reason == "WaitingForCNI" then
+        cni = p
+      elseif paused[p.reason] then
+        pause = pause or p
+      elseif p.state == "Waiting" then
+        wait = wait or p
+      else
+        return health("Degraded", p)
+      end
+    end
+    if status.activity ~= nil or obj.metadata.deletionTimestamp ~= nil then
+      return { status = "Progressing", message = status.activity or "Deleting" }
+    elseif pause or wait then
+      return health(pause and "Suspended" or "Progressing", pause or wait)
+    elseif cni then
+      return health("Healthy", cni)
+    end
+    return { status = status.state == "Healthy" and "Healthy" or "Progressing", message = status.state }
+  resource.customizations.health.topology.ichor.maesh.dev_TalosTopology: *state
+  resource.customizations.health.topology.ichor.maesh.dev_TalosTopologyClaim: *state
+  resource.customizations.health.topology.ichor.maesh.dev_XTalosTopology: *state
+
+  # Only its cluster can tell whether an unreachable machine has failed or is rebooting.
+  resource.customizations.health.ichor.maesh.dev_TalosMachine: |
+    local failures = {
+      AddressConflict = true, ApprovalComposed = true, ApprovalNotDeclared = true, BelowCount = true, ClassNotAllowed = true,
+      ClassNotFound = true, ConfigRejected = true, CredentialsGiven = true, DiskNotWiped = true, DuplicateMachine = true,
+      DuplicateUUID = true, EtcdServes = true, EtcdTooNew = true, FingerprintMismatch = true, ForeignCluster = true,
+      InstallStalled = true, Invalid = true, InventoryUnknown = true, KeptOut = true, KeptUnlisted = true,
+      KeyNotEnrolled = true, KubernetesTooNew = true, LastControlPlane = true, LastProviderNode = true, LimitReached = true,
+      LocalVolumes = true, MachineAnswers = true, MachineNotAllowed = true, MayNotApprove = true, NamespaceTerminating = true,
+      NoAddress = true, NoTargets = true, NotAcknowledged = true, NotAllowed = true, NotBlank = true,
+      NotCancelable = true, NotConfirmed = true, NotOffered = true, NotPausedYet = true, NothingToRollBack = true,
+      ProviderSilent = true, Refused = true, RemoveInstead = true, RestoreFailed = true, ReturnedUnwiped = true,
+      Reverted = true, RolledBack = true, RolloutStopped = true, SelfManaged = true, SnapshotAmbiguous = true,
+      SnapshotUnusable = true, SnapshotsExist = true, Stalled = true, TemplateInvalid = true, UpdateFailed = true,
+      VMFailed = true, VMKept = true, VersionDiffers = true, VolumeNotFound = true, VolumeNotListed = true,
+      ClockSkew = true, DiskLost = true, EtcdAlarm = true, EtcdSplit = true, IdentityChanged = true,
+      IdentityMismatch = true, LastKeyFailed = true, PKIMissing = true, QuorumLost = true, RepairStopped = true,
+      SnapshotStale = true, VMDeleted = true}
     local conditions = {}
     for _, c in ipairs((obj.status or {}).conditions or {}) do
       conditions[c.type] = c
     end
-    local function is(t, status)
-      return conditions[t] ~= nil and conditions[t].status == status
+    local function health(word, c)
+      return { status = word, message = c.reason .. ": " .. (c.message or "") }
     end
-    local function because(t, reasons)
-      return conditions[t] ~= nil and reasons[conditions[t].reason] == true
-    end
-    local function health(status, t)
-      local c = conditions[t]
-      if c.message == nil or c.message == "" then
-        return { status = status, message = c.reason }
-      end
-      return { status = status, message = c.reason .. ": " .. c.message }
-    end
-
-    -- A removal with one of these reasons resumes automatically, or when its pause or hold ends. Any other reason needs user action.
-    local waits = {
-      AwaitingMachines = true, AwaitingOtherMachines = true, AwaitingWorkers = true, CheckUnmet = true,
-      ClusterTransitioning = true, DrainBlocked = true, Held = true, MachineBusy = true, MoveVirtualIP = true,
-      OutcomeUnknown = true, Prepared = true, RolloutPaused = true, WaitingForAbsence = true, WaitingForAPIServer = true,
-      WaitingForCapacity = true, WaitingForLock = true, WaitingForReset = true, WaitingForVolumes = true,
-    }
-    -- During a teardown, machines report a removal although their TalosMachines are not being deleted.
+    local synced, service = conditions.Synced, conditions.InService
     if conditions.Removal ~= nil then
-      if is("Removal", "True") or because("Removal", waits) then
-        return health("Progressing", "Removal")
-      end
-      return health("Degraded", "Removal")
+      return health(conditions.Removal.status == "False" and failures[conditions.Removal.reason] and "Degraded" or "Progressing", conditions.Removal)
     end
-    if obj.metadata.deletionTimestamp ~= nil then
-      return { status = "Progressing", message = "Deleting: the provider has not reported the removal status yet" }
-    end
-
-    if because("Synced", { ReconcilePaused = true }) then
+    if synced ~= nil and synced.reason == "ReconcilePaused" then
       return { status = "Suspended", message = "Paused: the resource is not reconciled" }
     end
-    if conditions.Synced == nil or conditions.Ready == nil then
-      return { status = "Progressing", message = "The provider has not reconciled the resource yet" }
+    if synced == nil or conditions.Ready == nil or obj.metadata.deletionTimestamp ~= nil or
+        (synced.observedGeneration or obj.metadata.generation) ~= obj.metadata.generation then
+      return { status = "Progressing", message = "The latest change has not been reconciled yet" }
     end
-    local seen = conditions.Synced.observedGeneration
-    if seen ~= nil and seen ~= obj.metadata.generation then
-      return { status = "Progressing", message = "The provider has not reconciled the latest change yet" }
+    if service ~= nil and service.reason == "OutOfService" then
+      return health("Healthy", service)
     end
-
-    -- These reasons do not resolve without user action.
-    local foreign = {
-      ClockSkew = true, DuplicateUUID = true, FingerprintMismatch = true, ForeignCluster = true, IdentityMismatch = true,
-    }
-    if is("Reachable", "False") and because("Reachable", foreign) then
-      return health("Degraded", "Reachable")
-    end
-    if because("Ready", {
-      DiskLost = true, EtcdAlarm = true, EtcdSplit = true, InstallStalled = true, ReturnedUnwiped = true, PKIMissing = true, QuorumLost = true,
-    }) then
-      return health("Degraded", "Ready")
-    end
-    local failures = {
-      ConfigRejected = true, KeyNotEnrolled = true, LastKeyFailed = true, MachineNotAllowed = true, Reverted = true,
-      RolledBack = true, RolloutStopped = true, VersionDiffers = true,
-    }
-    for _, t in ipairs({ "ConfigApplied", "RolledOut" }) do
-      if because(t, failures) then
-        return health("Degraded", t)
+    local pending
+    for _, t in ipairs({ "InService", "Ready", "Reachable", "ConfigApplied", "Synced" }) do
+      local c = conditions[t]
+      if c ~= nil and c.status ~= "True" and c.reason ~= "WaitingForCNI" then
+        if failures[c.reason] then
+          return health("Degraded", c)
+        end
+        pending = pending or c
       end
     end
-
-    if because("ConfigApplied", { Rebooting = true }) then
-      return health("Progressing", "ConfigApplied")
-    end
-    -- A machine that has never had a Node may still be installing.
-    local node = ((obj.status or {}).atProvider or {}).nodeName
-    if is("Ready", "False") and because("Ready", { Unavailable = true }) and node ~= nil then
-      return health("Degraded", "Ready")
-    end
-    if not is("Ready", "True") then
-      return health("Progressing", "Ready")
-    end
-    if is("ConfigApplied", "False") then
-      return health("Progressing", "ConfigApplied")
-    end
-    if is("Transitioning", "True") then
-      return health("Progressing", "Transitioning")
-    end
-    if is("Synced", "False") then
-      return health("Degraded", "Synced")
-    end
-    if is("ConfigApplied", "Unknown") then
-      return health("Progressing", "ConfigApplied")
-    end
-    -- This precedes EtcdHealthy, because an etcd member is down while a rollout reboots its machine.
-    if is("RolledOut", "False") then
-      return health("Progressing", "RolledOut")
-    end
-    if because("EtcdHealthy", { MemberJoining = true }) then
-      return health("Progressing", "EtcdHealthy")
-    end
-    if is("EtcdHealthy", "False") then
-      return health("Degraded", "EtcdHealthy")
+    if pending then
+      return health("Progressing", pending)
     end
     return { status = "Healthy", message = conditions.Ready.message }
-  resource.customizations.health.ichor.maesh.dev_TalosMachine: *provider
 
   resource.customizations.health.ichor.maesh.dev_TalosOperation: |
     local spec, status = obj.spec or {}, obj.status or {}
@@ -137,79 +137,3 @@ data:
       health.status = "Suspended"
     end
     return health
-
-  resource.customizations.health.topology.ichor.maesh.dev_TalosTopology: &topology |
-    local conditions = {}
-    for _, c in ipairs((obj.status or {}).conditions or {}) do
-      conditions[c.type] = c
-    end
-    local function is(t, status)
-      return conditions[t] ~= nil and conditions[t].status == status
-    end
-    local function because(t, reasons)
-      return conditions[t] ~= nil and reasons[conditions[t].reason] == true
-    end
-    local function health(status, t)
-      local c = conditions[t]
-      if c.message == nil or c.message == "" then
-        return { status = status, message = c.reason }
-      end
-      return { status = status, message = c.reason .. ": " .. c.message }
-    end
-
-    if obj.metadata.deletionTimestamp ~= nil then
-      return { status = "Progressing", message = "Deleting: each TalosMachine reports its removal status" }
-    end
-    if because("Synced", { ReconcilePaused = true }) then
-      return { status = "Suspended", message = "Paused: the resource is not reconciled" }
-    end
-    -- A claim is synced before its composite is reconciled, so its other conditions may describe the previous spec.
-    local claim = obj.kind == "TalosTopologyClaim" and conditions.ClaimObserved
-    if claim and claim.status ~= "Unknown" and claim.message ~= "Generation " .. tostring(obj.metadata.generation) then
-      return { status = "Progressing", message = "Crossplane has not reconciled the latest change yet" }
-    end
-    if is("Valid", "False") then
-      return health("Degraded", "Valid")
-    end
-    if conditions.Synced == nil or conditions.Ready == nil then
-      return { status = "Progressing", message = "Crossplane has not reconciled the resource yet" }
-    end
-    local seen = conditions.Synced.observedGeneration
-    if seen ~= nil and seen ~= obj.metadata.generation then
-      return { status = "Progressing", message = "Crossplane has not reconciled the latest change yet" }
-    end
-    if is("Synced", "False") then
-      return health("Degraded", "Synced")
-    end
-    if because("ClusterReady", { EtcdAlarm = true, EtcdSplit = true, PKIMissing = true, QuorumLost = true }) then
-      return health("Degraded", "ClusterReady")
-    end
-    if because("MachinesUpToDate", { UpdateFailed = true }) then
-      return health("Degraded", "MachinesUpToDate")
-    end
-    if is("VMsReady", "False") and not because("VMsReady", { Deleting = true, Provisioning = true, Replacing = true }) then
-      return health("Degraded", "VMsReady")
-    end
-
-    -- A refused removal, or a machine that is kept although Git no longer lists it, loses no data.
-    -- Both need a commit that states the intended change.
-    if because("Removal", { BelowCount = true, Refused = true }) then
-      return health("Degraded", "Removal")
-    end
-    if is("MachinesListed", "False") then
-      return health("Degraded", "MachinesListed")
-    end
-    if conditions.Removal ~= nil and not because("Removal", { NothingToRemove = true }) then
-      return health("Progressing", "Removal")
-    end
-    for _, t in ipairs({ "ClusterReady", "VMsReady", "MachinesReady", "MachinesUpToDate", "Ready" }) do
-      if conditions[t] ~= nil and conditions[t].status ~= "True" then
-        return health("Progressing", t)
-      end
-    end
-    if obj.kind == "TalosTopologyClaim" and not is("ClaimObserved", "True") then
-      return { status = "Progressing", message = "Crossplane has not reconciled the latest change yet" }
-    end
-    return { status = "Healthy", message = conditions.Ready.message }
-  resource.customizations.health.topology.ichor.maesh.dev_TalosTopologyClaim: *topology
-  resource.customizations.health.topology.ichor.maesh.dev_XTalosTopology: *topology

@@ -32,40 +32,50 @@ spec:
   # Deleting this Kustomization keeps the clusters, even if they have the allow-delete annotation.
   deletionPolicy: Orphan
   wait: true
-  # A failed resource needs user action. A resource that is neither failed nor current is in progress or resumes automatically.
+  # A Blocked or Degraded cluster has failed, unless it is only paused. A cluster that only lacks a CNI is current, so that a
+  # Kustomization that depends on this one can install it. make generate writes the lists of reasons.
   healthCheckExprs:
     - apiVersion: ichor.maesh.dev/v1alpha1
       kind: TalosCluster
       inProgress: &stale >-
         status.conditions.exists(c, c.type == 'Synced' && has(c.observedGeneration) && c.observedGeneration != metadata.generation)
-      failed: >-
-        status.conditions.exists(c, c.status == 'False' && (
-          (c.type == 'Ready' && c.reason in ['EtcdAlarm', 'EtcdSplit', 'PKIMissing', 'QuorumLost']) ||
-          (c.type == 'RolledOut' && c.reason in ['Reverted', 'RolloutStopped', 'VersionDiffers']) ||
-          (c.type == 'Removal' && c.reason != 'AwaitingMachines')))
-      current: >-
-        !has(metadata.deletionTimestamp) &&
-        status.conditions.exists(c, c.type == 'Ready' && c.status == 'True') &&
+      failed: &failed >-
+        status.conditions.exists(c, c.type == 'Valid' && c.status == 'False') ||
+        has(status.problems) && status.problems.exists(p, p.state != 'Waiting' && p.reason != 'WaitingForCNI' &&
+          !(p.reason in [
+            'MachineReadOnly', 'PausedByUser', 'ReconcilePaused', 'RolloutPaused']))
+      current: &current >-
+        !has(metadata.deletionTimestamp) && has(status.state) && !has(status.activity) &&
         status.conditions.exists(c, c.type == 'Synced' && c.status == 'True') &&
-        !status.conditions.exists(c, c.type == 'RolledOut' && c.status != 'True') &&
-        !status.conditions.exists(c, c.type == 'Transitioning' && c.status == 'True')
+        (kind != 'TalosTopologyClaim' || status.conditions.exists(c, c.type == 'ClaimObserved' && c.status == 'True')) &&
+        (status.state == 'Healthy' || has(status.problems) && status.problems.all(p, p.reason == 'WaitingForCNI'))
     - apiVersion: ichor.maesh.dev/v1alpha1
       kind: TalosMachine
       inProgress: *stale
       failed: >-
-        status.conditions.exists(c, c.status == 'False' && (
-          (c.type == 'Reachable' && c.reason in ['ClockSkew', 'DuplicateUUID', 'FingerprintMismatch', 'ForeignCluster', 'IdentityMismatch']) ||
-          (c.type == 'Ready' && c.reason in ['DiskLost', 'InstallStalled', 'ReturnedUnwiped']) ||
-          (c.type == 'ConfigApplied' && c.reason in ['ConfigRejected', 'KeyNotEnrolled', 'LastKeyFailed', 'MachineNotAllowed',
-            'Reverted', 'RolledBack', 'RolloutStopped', 'VersionDiffers']) ||
-          (c.type == 'Removal' && !(c.reason in ['AwaitingOtherMachines', 'AwaitingWorkers', 'CheckUnmet', 'ClusterTransitioning',
-            'DrainBlocked', 'Held', 'MachineBusy', 'MoveVirtualIP', 'OutcomeUnknown', 'Prepared', 'RolloutPaused', 'WaitingForAbsence',
-            'WaitingForAPIServer', 'WaitingForCapacity', 'WaitingForLock', 'WaitingForReset', 'WaitingForVolumes']))))
+        !status.conditions.exists(c, c.reason == 'OutOfService' && c.type == 'InService' && !has(metadata.deletionTimestamp)) &&
+        status.conditions.exists(c, c.status == 'False' && c.type != 'Removable' &&
+          c.reason in [
+            'AddressConflict', 'ApprovalComposed', 'ApprovalNotDeclared', 'BelowCount', 'ClassNotAllowed',
+            'ClassNotFound', 'ConfigRejected', 'CredentialsGiven', 'DiskNotWiped', 'DuplicateMachine',
+            'DuplicateUUID', 'EtcdServes', 'EtcdTooNew', 'FingerprintMismatch', 'ForeignCluster',
+            'InstallStalled', 'Invalid', 'InventoryUnknown', 'KeptOut', 'KeptUnlisted',
+            'KeyNotEnrolled', 'KubernetesTooNew', 'LastControlPlane', 'LastProviderNode', 'LimitReached',
+            'LocalVolumes', 'MachineAnswers', 'MachineNotAllowed', 'MayNotApprove', 'NamespaceTerminating',
+            'NoAddress', 'NoTargets', 'NotAcknowledged', 'NotAllowed', 'NotBlank',
+            'NotCancelable', 'NotConfirmed', 'NotOffered', 'NotPausedYet', 'NothingToRollBack',
+            'ProviderSilent', 'Refused', 'RemoveInstead', 'RestoreFailed', 'ReturnedUnwiped',
+            'Reverted', 'RolledBack', 'RolloutStopped', 'SelfManaged', 'SnapshotAmbiguous',
+            'SnapshotUnusable', 'SnapshotsExist', 'Stalled', 'TemplateInvalid', 'UpdateFailed',
+            'VMFailed', 'VMKept', 'VersionDiffers', 'VolumeNotFound', 'VolumeNotListed',
+            'ClockSkew', 'DiskLost', 'EtcdAlarm', 'EtcdSplit', 'IdentityChanged',
+            'IdentityMismatch', 'LastKeyFailed', 'PKIMissing', 'QuorumLost', 'RepairStopped',
+            'SnapshotStale', 'VMDeleted'])
       current: >-
-        !has(metadata.deletionTimestamp) &&
-        status.conditions.exists(c, c.type == 'Ready' && c.status == 'True') &&
-        status.conditions.exists(c, c.type == 'Synced' && c.status == 'True') &&
-        status.conditions.exists(c, c.type == 'ConfigApplied' && c.status == 'True')
+        !has(metadata.deletionTimestamp) && (status.conditions.exists(c, c.type == 'InService' && c.reason == 'OutOfService') ||
+          !status.conditions.exists(c, c.type == 'InService') &&
+          status.conditions.exists(c, c.type == 'Ready' && (c.status == 'True' || c.reason == 'WaitingForCNI')) &&
+          ['Synced', 'ConfigApplied'].all(t, status.conditions.exists(c, c.type == t && c.status == 'True')))
     - apiVersion: ichor.maesh.dev/v1alpha1
       kind: TalosOperation
       inProgress: >-
@@ -77,29 +87,18 @@ spec:
     - apiVersion: topology.ichor.maesh.dev/v1alpha1
       kind: TalosTopology
       inProgress: *stale
-      failed: &refused >-
-        status.conditions.exists(c, c.status == 'False' && (c.type in ['Valid', 'MachinesListed'] ||
-          (c.type == 'ClusterReady' && c.reason in ['EtcdAlarm', 'EtcdSplit', 'PKIMissing', 'QuorumLost']) ||
-          (c.type == 'MachinesUpToDate' && c.reason == 'UpdateFailed') ||
-          (c.type == 'VMsReady' && !(c.reason in ['Deleting', 'Provisioning', 'Replacing'])) ||
-          (c.type == 'Removal' && c.reason in ['BelowCount', 'Refused'])))
-      current: &settled >-
-        !has(metadata.deletionTimestamp) &&
-        ['Ready', 'Synced', 'ClusterReady', 'MachinesReady', 'MachinesUpToDate'].all(t,
-          status.conditions.exists(c, c.type == t && c.status == 'True')) &&
-        !status.conditions.exists(c, c.type == 'VMsReady' && c.status != 'True') &&
-        (kind != 'TalosTopologyClaim' || status.conditions.exists(c, c.type == 'ClaimObserved' && c.status == 'True')) &&
-        status.conditions.exists(c, c.type == 'Removal' && c.reason == 'NothingToRemove')
+      failed: *failed
+      current: *current
     - apiVersion: topology.ichor.maesh.dev/v1alpha1
       kind: TalosTopologyClaim
       # A claim is synced before its composite is reconciled, so its other conditions may describe the previous spec.
       inProgress: >-
         status.conditions.exists(c, (c.type == 'Synced' && has(c.observedGeneration) && c.observedGeneration != metadata.generation) ||
           (c.type == 'ClaimObserved' && c.status != 'Unknown' && c.message != 'Generation ' + string(metadata.generation)))
-      failed: *refused
-      current: *settled
+      failed: *failed
+      current: *current
     - apiVersion: topology.ichor.maesh.dev/v1alpha1
       kind: XTalosTopology
       inProgress: *stale
-      failed: *refused
-      current: *settled
+      failed: *failed
+      current: *current

@@ -9,12 +9,15 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/maesh/provider-ichor/apis/reasons"
 )
 
 // writeConditions documents the conditions, reasons and annotations, based on the comments of their constants.
 func writeConditions(w io.Writer) error {
 	fmt.Fprint(w, "# Conditions, reasons and annotations\n\n"+
-		"This page explains the values that `kubectl describe` shows. The message of a condition gives the details and the next step.\n")
+		"This page explains the values that `kubectl describe` shows. The message of a condition gives the details and the next step.\n"+
+		"The [state](../concepts.md#states) that a reason leads to follows in parentheses.\n")
 	api, err := parse("apis", "v1alpha1/groupversion_info.go", "v1alpha1/conditions.go", "reasons/reasons.go", "reasons/removal.go",
 		"reasons/operation.go", "v1alpha1/annotations.go")
 	if err != nil {
@@ -28,6 +31,18 @@ func writeConditions(w io.Writer) error {
 		return err
 	}
 	return writeConstants(w, topology)
+}
+
+// effects names the state that each class of reasons leads to.
+var effects = map[reasons.Class]string{
+	reasons.Queued:    " (Changing)",
+	reasons.Advancing: " (Changing)",
+	reasons.Waiting:   " (Waiting)",
+	reasons.Delayed:   " (Waiting, then Blocked)",
+	reasons.Unstable:  " (Waiting, then Degraded)",
+	reasons.Paused:    " (Blocked)",
+	reasons.Blocked:   " (Blocked)",
+	reasons.Failed:    " (Degraded)",
 }
 
 // parse parses the named files in dir, with their comments.
@@ -63,7 +78,11 @@ func writeConstants(w io.Writer, files []*ast.File) error {
 				if v.Doc == nil {
 					return fmt.Errorf("the constant %s has no comment", v.Names[0].Name)
 				}
-				fmt.Fprintf(w, "- %s\n", inWords(oneLine(v.Doc)))
+				effect := ""
+				if strings.Contains(title, "easons") || strings.Contains(title, "steps") {
+					effect = effects[reasons.ClassOf(values[v.Names[0].Name])]
+				}
+				fmt.Fprintf(w, "- %s%s\n", inWords(oneLine(v.Doc)), effect)
 			}
 		}
 	}

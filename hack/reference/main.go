@@ -37,7 +37,7 @@ func run() error {
 			return err
 		}
 	}
-	return nil
+	return writeHealthChecks()
 }
 
 // tableCell returns text as one line that is safe inside a Markdown table.

@@ -17,6 +17,7 @@ var manifestPatterns = []string{
 	"examples/cluster/providerconfig.yaml",
 	"examples/ui/ui.yaml",
 	"cluster/rbac/topology-reader.yaml",
+	"cluster/rbac/heartbeat-reader.yaml",
 	"cluster/monitoring/podmonitor.yaml",
 }
 

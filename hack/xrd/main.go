@@ -110,6 +110,7 @@ func legacyXRD(s *extv1.JSONSchemaProps) (*xpv1.CompositeResourceDefinition, err
 }
 
 var columns = []extv1.CustomResourceColumnDefinition{
+	{Name: "STATE", Type: "string", JSONPath: ".status.state"},
 	{Name: "VALID", Type: "string", JSONPath: ".status.conditions[?(@.type=='Valid')].status"},
 	{Name: "CONTROLPLANES", Type: "string", JSONPath: ".status.controlPlanes.summary"},
 	{Name: "WORKERS", Type: "string", JSONPath: ".status.workers.summary"},

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 
@@ -14,7 +15,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -35,7 +35,37 @@ func (a *Actor) cordon(ctx context.Context, lock Lock, d step.Act, t Target, k k
 	if n.Spec.Unschedulable {
 		return nil
 	}
-	return patchNode(ctx, k, n, "cordon", true, ptr.To(t.By.String()), ptr.To(a.clock.Now().UTC().Format(time.RFC3339)))
+	return patchNode(ctx, k, n, "cordon", true, map[string]any{
+		v1alpha1.AnnotationCordonedBy: t.By.String(), v1alpha1.AnnotationCordonedAt: a.clock.Now().UTC().Format(time.RFC3339),
+	})
+}
+
+// takeOut replaces any cordon of the target's Node with one that no workflow removes.
+func (a *Actor) takeOut(ctx context.Context, lock Lock, d step.Act, t Target, k kubernetes.Interface, isDrained bool) error {
+	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
+		return err
+	}
+	n, err := getNode(ctx, k, t)
+	if err != nil {
+		return fmt.Errorf("cannot cordon Node %q: %w", t.Node, err)
+	}
+	mark := facts.CordonedOut
+	if isDrained {
+		mark = facts.DrainedOut
+	}
+	return patchNode(ctx, k, n, "cordon", true, map[string]any{v1alpha1.AnnotationOutOfService: mark})
+}
+
+// ReturnToService removes the cordon of takeOut, and no other cordon. Like Uncordon, it needs no lock or permit.
+func ReturnToService(ctx context.Context, k kubernetes.Interface, node string) error {
+	n, err := k.CoreV1().Nodes().Get(ctx, node, metav1.GetOptions{})
+	if err != nil {
+		return fmt.Errorf("cannot uncordon Node %q: %w", node, err)
+	}
+	if notes := n.GetAnnotations(); notes[v1alpha1.AnnotationOutOfService] == "" || notes[v1alpha1.AnnotationCordonedBy] != "" {
+		return nil
+	}
+	return patchNode(ctx, k, n, "uncordon", false, map[string]any{v1alpha1.AnnotationOutOfService: nil})
 }
 
 // Uncordon removes every cordon that the provider set for a machine in f, and no other cordon. It is not disruptive, so it needs no lock
@@ -48,7 +78,7 @@ func Uncordon(ctx context.Context, k kubernetes.Interface, f facts.Cluster, id f
 	var errs []error
 	for i := range list.Items {
 		if n := &list.Items[i]; isCordonedFor(f, id, n) {
-			errs = append(errs, patchNode(ctx, k, n, "uncordon", false, nil, nil))
+			errs = append(errs, patchNode(ctx, k, n, "uncordon", false, nil))
 		}
 	}
 	return errors.Join(errs...)
@@ -71,15 +101,12 @@ func isCordonedFor(f facts.Cluster, id facts.MachineID, n *corev1.Node) bool {
 // patchNode changes the cordon and its annotation atomically. A cordon without the annotation would never be removed, and an annotation
 // without a cordon would later undo a user's cordon. The patch also removes Talos's own cordon annotation, because a leftover one would
 // make Talos uncordon the Node during the drain. Uncordoning a deleted Node is not an error.
-func patchNode(ctx context.Context, k kubernetes.Interface, n *corev1.Node, verb string, unschedulable bool, by, at *string) error {
+func patchNode(ctx context.Context, k kubernetes.Interface, n *corev1.Node, verb string, unschedulable bool, set map[string]any) error {
+	annotations := map[string]any{v1alpha1.AnnotationCordonedBy: nil, v1alpha1.AnnotationCordonedAt: nil, constants.AnnotationCordonedKey: nil}
+	maps.Copy(annotations, set)
 	patch, err := json.Marshal(map[string]any{
-		"metadata": map[string]any{
-			"resourceVersion": n.GetResourceVersion(),
-			"annotations": map[string]any{
-				v1alpha1.AnnotationCordonedBy: by, v1alpha1.AnnotationCordonedAt: at, constants.AnnotationCordonedKey: nil,
-			},
-		},
-		"spec": map[string]any{"unschedulable": unschedulable},
+		"metadata": map[string]any{"resourceVersion": n.GetResourceVersion(), "annotations": annotations},
+		"spec":     map[string]any{"unschedulable": unschedulable},
 	})
 	if err != nil {
 		return fmt.Errorf("cannot encode the patch of Node %q: %w", n.GetName(), err)

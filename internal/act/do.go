@@ -90,7 +90,7 @@ func (a *Actor) Do(ctx context.Context, j Job, d step.Act) error {
 	switch d.Step {
 	case step.Record:
 		return a.recordRemoval(ctx, j.Lock, j.Object, d.Record)
-	case step.Cordon, step.Drain, step.Uncordon, step.UpdateNode, step.DeleteNode, step.DeleteRestoredNode, step.DeleteClaims:
+	case step.Cordon, step.Drain, step.Uncordon, step.TakeOut, step.UpdateNode, step.DeleteNode, step.DeleteRestoredNode, step.DeleteClaims:
 		return a.doNodeStep(ctx, j, t, d)
 	case step.RemoveMember:
 		return a.removeMember(ctx, j.Lock, d, t, d.Member, j.peers())
@@ -200,6 +200,9 @@ func (a *Actor) doNodeStep(ctx context.Context, j Job, t Target, d step.Act) err
 		return a.drain(ctx, j.Lock, d, t, k, j.Drain)
 	case step.Uncordon:
 		return Uncordon(ctx, k, j.Facts, t.ID)
+	case step.TakeOut:
+		node, _ := j.Target.Node.Get()
+		return a.takeOut(ctx, j.Lock, d, t, k, node.HasKubelet())
 	case step.UpdateNode:
 		return a.updateNode(ctx, j.Lock, d, t, k, j.Object)
 	case step.DeleteNode:

@@ -79,7 +79,7 @@ func (a *Actor) drain(ctx context.Context, lock Lock, d step.Act, t Target, k ku
 	}
 	var blockers []v1alpha1.DrainBlocker
 	for _, message := range eviction.Protected(pods, o) {
-		blockers = append(blockers, v1alpha1.DrainBlocker{Message: message})
+		blockers = append(blockers, v1alpha1.DrainBlocker{Message: message, Permanent: true})
 	}
 	if len(blockers) == 0 { // A protected pod needs a user's decision, so evicting the other pods would disrupt them unnecessarily.
 		if blockers, err = evict(ctx, eviction.Helper(ctx, k), eviction.Next(ctx, k, pods, o), pods); err != nil {

@@ -27,6 +27,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/controller/clusterstate"
 	"github.com/maesh/provider-ichor/internal/controller/idle"
 	"github.com/maesh/provider-ichor/internal/controller/providerconfig"
 	"github.com/maesh/provider-ichor/internal/controller/taloscluster"
@@ -149,7 +150,10 @@ func NewDependencies(mgr ctrl.Manager, o Options, c *connect.Connector, s *surve
 	s.Settle = wiring.PodSettle(requeue.NewHints(o.Wait))
 	s.Cache().UseReader(survey.Index(mgr.GetClient(), mgr.GetFieldIndexer()))
 	locks := disruption.NewLocker(newLocks(mgr.GetClient(), mgr.GetAPIReader(), o.Clock), mgr.GetAPIReader())
-	return wiring.Dependencies{Survey: s, Locks: locks, Open: open, Snapshots: c.Snapshots, Idle: idle.New(o.Clock, o.PollInterval)}
+	return wiring.Dependencies{
+		Survey: s, Locks: locks, Open: open, Snapshots: c.Snapshots, Idle: idle.New(o.Clock, o.PollInterval),
+		States: &clusterstate.Publisher{Kube: mgr.GetClient(), Cache: s.Cache(), Clock: o.Clock, Shard: o.Shard, Heartbeat: o.Heartbeat},
+	}
 }
 
 // newLocks returns the cluster locks. Each Lease is labeled for the watch, and a deleted object cannot hold a lock indefinitely.

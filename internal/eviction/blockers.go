@@ -97,8 +97,10 @@ func BlockingBudget(pod *corev1.Pod, budgets []policyv1.PodDisruptionBudget) *v1
 			"overlaps with %q, and Kubernetes evicts no pod with two budgets: delete one of them",
 			matching[1].GetName(),
 		)
+		blocker.Permanent = true
 		return blocker
 	}
+	blocker.Permanent = !isOperated(pod, b) && b.Status.ExpectedPods > 0 && b.Status.DesiredHealthy >= b.Status.ExpectedPods
 	blocker.Message = fmt.Sprintf("allows %d disruptions now (%d healthy, %d needed): %s",
 		b.Status.DisruptionsAllowed, b.Status.CurrentHealthy, b.Status.DesiredHealthy, remediation(pod, b))
 	return blocker
@@ -107,9 +109,7 @@ func BlockingBudget(pod *corev1.Pod, budgets []policyv1.PodDisruptionBudget) *v1
 // remediation returns the next step for a pod that a budget protects. Storage and database operators use budgets to protect the last copy
 // of data, so editing such a budget is unsafe.
 func remediation(pod *corev1.Pod, b *policyv1.PodDisruptionBudget) string {
-	owner := metav1.GetControllerOf(pod)
-	isBuiltIn := owner == nil || slices.Contains([]string{"apps/v1", "batch/v1", "v1"}, owner.APIVersion)
-	if !isBuiltIn || len(b.GetOwnerReferences()) > 0 {
+	if isOperated(pod, b) {
 		return "an operator manages it, so do not edit the budget. Resumes automatically when the operator has another healthy replica"
 	}
 	advice := "run more replicas on other Nodes, or change the budget"
@@ -118,4 +118,11 @@ func remediation(pod *corev1.Pod, b *policyv1.PodDisruptionBudget) string {
 			"AlwaysAllow"
 	}
 	return advice
+}
+
+// isOperated reports whether an operator manages a pod or its budget.
+func isOperated(pod *corev1.Pod, b *policyv1.PodDisruptionBudget) bool {
+	owner := metav1.GetControllerOf(pod)
+	isBuiltIn := owner == nil || slices.Contains([]string{"apps/v1", "batch/v1", "v1"}, owner.APIVersion)
+	return !isBuiltIn || len(b.GetOwnerReferences()) > 0
 }

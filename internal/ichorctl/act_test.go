@@ -222,7 +222,7 @@ func TestWait(t *testing.T) {
 		"takes too long":  {object: m, until: "ready", happens: func(client.Object) {}, code: exitError, says: "explain machine/it"},
 		"interrupted": {object: m, until: "removed", happens: func(client.Object) {}, leaves: true, code: exitDetached, says: "Nothing " +
 			"was canceled"},
-		"no goal of a kind": {object: op, until: "ready", code: exitError, says: "must be removed or succeeded"},
+		"no goal of a kind": {object: op, until: "ready", code: exitError, says: "must be done, removed or succeeded"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, leave := context.WithCancel(t.Context())

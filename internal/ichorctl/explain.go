@@ -16,9 +16,9 @@ func (c *Call) newExplainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain <cluster|machine|operation>",
 		Short: "Show why a resource is blocked",
-		Long: "Show why a cluster, machine or operation is blocked.\n\n" +
-			"The output starts with the status of the resource, followed by the chain of objects that block it, such as the holder of the\n" +
-			"cluster lock or a PodDisruptionBudget. The exit code is 0 even if the resource is blocked.\n\n" +
+		Long: "Show why a cluster, topology, machine or operation is blocked.\n\n" +
+			"For a cluster or a topology, the output has its state and each cause. For a machine or an operation, it has the chain of objects\n" +
+			"that block it, such as the holder of the cluster lock or a PodDisruptionBudget. The exit code is 0 even if work is blocked.\n\n" +
 			"If a topology uses a TalosMachineClass, the chain includes its VMs. You can also name a machine that has only a VM, such as\n" +
 			"prod-workers-3, or a cluster that is waiting for its endpoint.",
 		Example: fmt.Sprintf("  %[1]s explain prod-cp-3\n  %[1]s explain operation/reboot-workers", c.Name),
@@ -42,7 +42,7 @@ func (c *Call) explain(ctx context.Context, text string) (chain []view.Link, unr
 	var object, ns string
 	switch {
 	case findErr == nil:
-		object, ns = view.Summarize(o).Object, o.GetNamespace()
+		object, ns = view.Summarize(o, c.Clock.Now()).Object, o.GetNamespace()
 	case errors.As(findErr, &missing):
 		ns = missing.namespace
 	default:
@@ -57,7 +57,7 @@ func (c *Call) explain(ctx context.Context, text string) (chain []view.Link, unr
 			return nil, nil, findErr
 		}
 	}
-	return view.Explain(objects, ns, object), objects.Missing, nil
+	return view.Explain(objects, ns, object, c.Clock.Now()), objects.Missing, nil
 }
 
 // chain formats a dependency chain. Each object is indented below the object that it blocks.

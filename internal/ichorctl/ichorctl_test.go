@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -134,6 +135,7 @@ func TestClassRequestPaths(t *testing.T) {
 // create objects with the status that they have.
 func create(t *testing.T, kube client.WithWatch, documents string) {
 	t.Helper()
+	defer publishStates(t, kube)
 	decoder := serializer.NewCodecFactory(kube.Scheme()).UniversalDeserializer()
 	for document := range strings.SplitSeq(documents, "\n---\n") {
 		if strings.HasPrefix(document, "apiVersion: topology.") { // The scheme has no topologies.
@@ -177,6 +179,21 @@ func create(t *testing.T, kube client.WithWatch, documents string) {
 			continue
 		}
 		if err := kube.Delete(context.Background(), with); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// publishStates writes the state of each cluster, as the provider does.
+func publishStates(t *testing.T, kube client.Client) {
+	t.Helper()
+	clusters, machines, operations := &v1alpha1.TalosClusterList{}, &v1alpha1.TalosMachineList{}, &v1alpha1.TalosOperationList{}
+	if errors.Join(kube.List(t.Context(), clusters), kube.List(t.Context(), machines), kube.List(t.Context(), operations)) != nil {
+		return // The scenario refuses lists.
+	}
+	kit.PublishStates(clusters.Items, machines.Items, operations.Items)
+	for _, c := range clusters.Items {
+		if err := kube.Status().Update(t.Context(), &c); err != nil {
 			t.Fatal(err)
 		}
 	}

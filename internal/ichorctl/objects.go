@@ -12,7 +12,9 @@ import (
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 )
 
@@ -29,7 +31,10 @@ type kind struct {
 
 var (
 	cluster = kind{
-		"cluster", []string{"clusters", "talosclusters", "taloscluster", "tc"}, "talosclusters", clusters,
+		"cluster", []string{ // A topology and its claim have the name of their cluster.
+			"clusters", "talosclusters", "taloscluster", "tc", "topology", "talostopology", "talostopologies", "claim", "talostopologyclaim",
+			"talostopologyclaims",
+		}, "talosclusters", clusters,
 		func() client.Object { return &v1alpha1.TalosCluster{} },
 	}
 	machine = kind{
@@ -91,16 +96,9 @@ func (c *Call) find(ctx context.Context, text string, of ...kind) (client.Object
 			return nil, fmt.Errorf("cannot parse %q: use <kind>/<name>, where the kind is %s", text, joinAlternatives(names))
 		}
 	}
-	var found []client.Object
-	for _, k := range of {
-		o := k.newObject()
-		err := kube.Get(ctx, client.ObjectKey{Namespace: ns, Name: name}, o)
-		switch {
-		case err == nil:
-			found = append(found, o)
-		case !kerrors.IsNotFound(err):
-			return nil, wrapForbidden(err, "get", k, ns)
-		}
+	found, err := getAll(ctx, kube, client.ObjectKey{Namespace: ns, Name: name}, of)
+	if err != nil {
+		return nil, err
 	}
 	switch len(found) {
 	case 0:
@@ -109,6 +107,46 @@ func (c *Call) find(ctx context.Context, text string, of ...kind) (client.Object
 		return found[0], nil
 	}
 	return nil, fmt.Errorf("%q is ambiguous: use %s or %s", name, displayName(found[0]), displayName(found[1]))
+}
+
+// getAll returns the objects of the given kinds that have a name. If there are none, it returns the machines with that name in a topology.
+func getAll(ctx context.Context, kube client.WithWatch, key client.ObjectKey, of []kind) (found []client.Object, err error) {
+	for _, k := range of {
+		o := k.newObject()
+		switch err := kube.Get(ctx, key, o); {
+		case err == nil:
+			found = append(found, o)
+		case !kerrors.IsNotFound(err):
+			return nil, wrapForbidden(err, "get", k, key.Namespace)
+		}
+	}
+	if len(found) > 0 || !slices.ContainsFunc(of, func(k kind) bool { return k.name == machine.name }) {
+		return found, nil
+	}
+	l := &v1alpha1.TalosMachineList{}
+	if err := kube.List(ctx, l, client.InNamespace(key.Namespace), client.HasLabels{topology.LabelTopology}); err != nil &&
+		!kerrors.IsForbidden(err) {
+		return nil, fmt.Errorf("cannot list the machines: %w", err)
+	}
+	for i := range l.Items {
+		if view.ShortName(&l.Items[i]) == key.Name {
+			found = append(found, &l.Items[i])
+		}
+	}
+	return found, nil
+}
+
+// objectNames replaces each name that a machine has within its topology with the name of its TalosMachine.
+func (c *Call) objectNames(ctx context.Context, names []string) error {
+	for i, name := range names {
+		switch m, err := c.find(ctx, name, machine); {
+		case err == nil:
+			names[i] = m.GetName()
+		case !errors.As(err, new(*missingError)): // The caller reports a missing machine.
+			return err
+		}
+	}
+	return nil
 }
 
 // findAs is find for a single kind. It returns the object with its concrete type.

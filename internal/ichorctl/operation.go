@@ -137,7 +137,7 @@ func (c *Call) formatOperations(ctx context.Context) (string, error) {
 			name = o.GetNamespace() + "/" + name
 		}
 		phase := string(cmp.Or(o.Status.Phase, v1alpha1.OperationPending))
-		waitsFor := view.Summarize(&o).Reason // The explain command shows the full message.
+		waitsFor := view.Summarize(&o, c.Clock.Now()).Reason // The explain command shows the full message.
 		if waitsFor == phase {
 			waitsFor = ""
 		}

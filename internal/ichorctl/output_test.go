@@ -37,7 +37,7 @@ status:
   conditions:
     - type: ConfigApplied
       status: "False"
-      reason: Held
+      reason: Reverted
       lastTransitionTime: "2126-01-02T02:59:05Z"
       message: `+strconv.QuoteToASCII(hostile))
 	for _, args := range [][]string{{"status"}, {"explain", "w-1"}, {"status", "-o", "json"}, {"diff", "-f", hostile}} {

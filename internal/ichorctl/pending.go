@@ -31,19 +31,24 @@ func (c *Call) findOrAwait(ctx context.Context, text string, until goal, timeout
 	defer cancel()
 	var o client.Object
 	progress := &waiter{Call: c}
-	err := wait.PollUntilContextCancel(limited, watchRetryInterval, true, func(ctx context.Context) (done bool, err error) {
+	err := wait.PollUntilContextCancel(limited, watchRetryInterval, true, func(ctx context.Context) (_ bool, err error) {
 		o, err = c.find(ctx, text, cluster, machine, operation)
 		missing := &missingError{}
-		if !errors.As(err, &missing) || (until != ready && until != rolledOut) {
+		if !errors.As(err, &missing) || (until != ready && until != rolledOut && until != done) {
 			return true, err
 		}
-		object, status := missing.findPending(view.ReadTopologies(ctx, c.kube, missing.namespace))
+		topologies := view.ReadTopologies(ctx, c.kube, missing.namespace)
+		object, status := missing.findPending(topologies)
 		if object == "" {
 			return true, err
 		}
-		progress.name = shortName(object)
+		progress.name, progress.until = shortName(object), until
 		progress.printProgress("does not exist yet. " + describeActivity(&view.Activity{Reason: status.Reason, Message: status.Message}))
-		return false, nil
+		if until == ready {
+			return false, nil
+		}
+		pending := view.NewFleet(view.Objects{Topologies: topologies}, c.Clock.Now()).Find(missing.namespace, missing.name)
+		return false, progress.checkBlocked(pending)
 	})
 	if progress.name == "" {
 		return o, timeout, err

@@ -101,6 +101,9 @@ func (c *Call) newPlanOperationCommand(kind v1alpha1.OperationKind) *cobra.Comma
 			} else {
 				op.Spec.Targets.Machines = args
 			}
+			if err := c.objectNames(cmd.Context(), op.Spec.Targets.Machines); err != nil {
+				return err
+			}
 			p, err := c.evaluateOperation(cmd.Context(), op)
 			if err != nil {
 				return err
@@ -239,6 +242,7 @@ func (c *Call) newPlanRemoveCommand() *cobra.Command {
 				return err
 			}
 			p := c.planRemoval(cmd.Context(), m)
+			c.addTopologyRefusal(cmd.Context(), &p, m)
 			p.Drain = c.previewDrains(cmd.Context(), types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}, m)
 			return c.printPlan(output, p)
 		},

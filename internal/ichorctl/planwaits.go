@@ -3,14 +3,19 @@ package ichorctl
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/ichorctl/view"
+	"github.com/maesh/provider-ichor/internal/state"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -56,4 +61,26 @@ func (c *Call) firstFailedCheck(ctx context.Context, key types.NamespacedName) (
 		return "", err
 	}
 	return survey.FirstFailedCheck(ctx, w, w, cluster), nil
+}
+
+// addTopologyRefusal blocks the plan of a removal that the topology of the machine refuses, or would refuse.
+func (c *Call) addTopologyRefusal(ctx context.Context, p *Plan, m *v1alpha1.TalosMachine) {
+	name := view.ShortName(m)
+	if name == "" {
+		return
+	}
+	p.Message, p.WayOut = state.ForTopology(p.Message), state.ForTopology(p.WayOut)
+	t := view.ReadTopologies(ctx, c.kube, m.GetNamespace()).Find(m.GetNamespace(), m.ClusterName())
+	if t != nil && slices.Contains(t.Spec.Removals, name) && !m.IsLeaving() {
+		if r := t.Status.GetCondition(topology.TypeRemoval); r.Status == corev1.ConditionFalse && reasons.ClassOf(r.Reason) != reasons.Settled {
+			p.Verdict, p.Reason, p.Message, p.WayOut = v1alpha1.PlanBlocked, string(r.Reason), r.Message, ""
+			return
+		}
+	}
+	spec := m.Spec.ForProvider
+	if p.Verdict == v1alpha1.PlanReady && spec.Role == v1alpha1.RoleControlPlane && !m.IsVoteless() && !spec.Reset.Disposable &&
+		m.GetCondition(v1alpha1.TypeReachable).Reason == reasons.Unreachable && spec.Unreachable.Policy != v1alpha1.UnreachableRemoveMember {
+		p.Verdict, p.Reason, p.Message = v1alpha1.PlanBlocked, reasons.MachineUnreachable, name+" is an unreachable etcd voter"
+		p.WayOut = "Bring it back online. If it is permanently lost, set its unreachable.policy to RemoveMember"
+	}
 }

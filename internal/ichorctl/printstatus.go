@@ -6,13 +6,20 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
 
 // stateOrder sorts the clusters that need attention first.
-var stateOrder = []view.State{view.Down, view.Degraded, view.Unknown, view.Changing, view.Healthy}
+var stateOrder = []v1alpha1.State{
+	v1alpha1.StateDegraded, v1alpha1.StateBlocked, v1alpha1.StateUnknown, v1alpha1.StateWaiting, v1alpha1.StateChanging, v1alpha1.StateHealthy,
+}
 
-var stateColors = map[view.State]color{view.Down: red, view.Degraded: red, view.Unknown: yellow, view.Changing: blue, view.Healthy: green}
+var stateColors = map[v1alpha1.State]color{
+	v1alpha1.StateDegraded: red, v1alpha1.StateBlocked: red, v1alpha1.StateUnknown: yellow, v1alpha1.StateWaiting: yellow,
+	v1alpha1.StateChanging: blue, v1alpha1.StateHealthy: green,
+}
 
 // fleet formats clusters as a table with one row each. It shows full details if there is only one cluster or if detailed is true.
 func (p *printer) fleet(f view.Fleet, detailed bool) string {
@@ -48,9 +55,11 @@ func (p *printer) clusters(all []view.Cluster) {
 			}
 		}
 		note := ""
-		switch {
-		case len(c.Problems) > 0:
-			note = fmt.Sprintf("%s: %s", shortName(c.Problems[0].Object), c.Problems[0].Reason)
+		switch causes := slices.Concat(c.Problems, c.Waits); {
+		case len(causes) > 0 && c.State != v1alpha1.StateChanging:
+			note = fmt.Sprintf("%s: %s", problemSubject(c, causes[0]), causes[0].Reason)
+		case c.Activity != "":
+			note = c.Activity
 		case c.Lock != nil:
 			note = fmt.Sprintf("lock held by %[2]s (%[1]s)", c.Lock.For, shortName(c.Lock.Holder))
 		case c.Pending != nil:
@@ -74,15 +83,31 @@ func (p *printer) clusters(all []view.Cluster) {
 // shortName converts a reference such as TalosMachine/cp-1 to machine/cp-1.
 func shortName(object string) string { return strings.ToLower(strings.TrimPrefix(object, "Talos")) }
 
+// problemSubject names the objects of a problem as the user has written them.
+func problemSubject(c view.Cluster, p view.Problem) string {
+	subject := shortName(p.Object)
+	if c.IsComposed {
+		subject = strings.Replace(subject, "machine/"+c.Name+"-", "machine/", 1)
+	}
+	if p.Others > 0 {
+		subject += fmt.Sprintf(" and %d more", p.Others)
+	}
+	return subject
+}
+
 func (p *printer) cluster(c view.Cluster) {
 	head := p.colorize(bold, c.Namespace+"/"+c.Name) + "  " + p.colorize(stateColors[c.State], string(c.State))
 	if c.Pending == nil || c.Talos != "" {
 		head += fmt.Sprintf("  Talos %s, Kubernetes %s", c.Talos, c.Kubernetes)
 	}
 	p.linef("%s", head)
-	for _, problem := range c.Problems {
-		p.linef("%s", "")
-		p.linef("  %s  %s", p.colorize(red, "! "+shortName(problem.Object)+": "+problem.Reason), p.colorize(faint, p.age(problem.Since)))
+	for _, problem := range slices.Concat(c.Problems, c.Waits) {
+		mark := "! "
+		if problem.State == v1alpha1.StateWaiting {
+			mark = "… "
+		}
+		title := mark + problemSubject(c, problem) + ": " + problem.Reason
+		p.linef("\n  %s  %s", p.colorize(stateColors[problem.State], title), p.colorize(faint, p.age(problem.Since)))
 		p.wrap("    ", problem.Message)
 	}
 	p.linef("%s", "")
@@ -139,7 +164,9 @@ func (p *printer) summaryRows(c view.Cluster) [][]cell {
 	if c.Deleting {
 		add("deleted", "cluster teardown is in progress")
 	}
+	add("activity", c.Activity)
 	add("paused", c.Paused)
+	add("resume", c.Resume)
 	if c.Lock != nil {
 		add("lock", strings.TrimSuffix(fmt.Sprintf("held by %[2]s (%[1]s), for %[3]s",
 			c.Lock.For, shortName(c.Lock.Holder), p.age(c.Lock.Since)), ", for "))
@@ -252,6 +279,9 @@ func (p *printer) machine(m view.Machine, branch string, isLeader bool) []cell {
 	if m.Stuck {
 		how = red
 	}
+	if m.Work == reasons.OutOfService {
+		how = faint
+	}
 	if !m.Approved {
 		state, how = "not approved", faint
 	}
@@ -263,7 +293,7 @@ func (p *printer) machine(m view.Machine, branch string, isLeader bool) []cell {
 	if activity != "" && m.Since != nil {
 		activity += " " + p.age(m.Since)
 	}
-	row := []cell{{branch + " " + m.Name, plain}, {cmp.Or(state, "unknown"), how}, {m.Talos, plain}, {etcd, plain}, {activity, how}}
+	row := []cell{{branch + " " + m.Label(), plain}, {cmp.Or(state, "unknown"), how}, {m.Talos, plain}, {etcd, plain}, {activity, how}}
 	if p.isWide {
 		row = slices.Insert(row, 1, cell{m.Address, plain}, cell{prefixIfSet("node/", m.Node), plain})
 	}

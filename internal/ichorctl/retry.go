@@ -35,7 +35,7 @@ func (c *Call) requestRetry(ctx context.Context, name string) error {
 		return err
 	}
 	if err := c.patchWithRetry(ctx, o, func() error {
-		if err := checkRetry(o); err != nil {
+		if err := checkRetry(o, c.Clock.Now()); err != nil {
 			return err
 		}
 		meta.AddAnnotations(o, map[string]string{v1alpha1.AnnotationRetry: c.Clock.Now().UTC().Format(time.RFC3339)})
@@ -48,14 +48,14 @@ func (c *Call) requestRetry(ctx context.Context, name string) error {
 }
 
 // checkRetry returns an error if the retry annotation of an object would have no effect.
-func checkRetry(o client.Object) error {
+func checkRetry(o client.Object, now time.Time) error {
 	if m, ok := o.(*v1alpha1.TalosMachine); ok && !survey.HasUnretriedFailure(m) {
 		if applied := m.GetCondition(v1alpha1.TypeConfigApplied); applied.Reason == reasons.RolloutStopped {
 			return fmt.Errorf("a retry of %s would have no effect. %s", displayName(o), applied.Message)
 		}
 	}
 	if !canRetry(o) {
-		return fmt.Errorf("%s has not failed, so there is nothing to retry. %s", displayName(o), view.Summarize(o).Message)
+		return fmt.Errorf("%s has not failed, so there is nothing to retry. %s", displayName(o), view.Summarize(o, now).Message)
 	}
 	return nil
 }

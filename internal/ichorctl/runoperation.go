@@ -104,6 +104,9 @@ func (c *Call) createOperation(ctx context.Context, a *runOptions) error {
 	if err != nil {
 		return err
 	}
+	if err := cmp.Or(c.objectNames(ctx, a.machines), c.objectNames(ctx, a.lost)); err != nil {
+		return err
+	}
 	of, err := c.resolveCluster(ctx, a)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"path"
 	"slices"
 	"time"
 
@@ -21,10 +22,10 @@ func (c *Call) newStatusCommand() *cobra.Command {
 		Use:   "status [cluster]",
 		Short: "Show the status of clusters",
 		Long: "Show the status of clusters.\n\n" +
-			"For one cluster, the output shows problems first, followed by etcd health, work in progress and the machines. For several\n" +
-			"clusters, it shows one row each. The exit code is 0 even if a cluster is unhealthy.\n\n" +
-			"If a topology uses a TalosMachineClass, the output includes its VMs, even before the cluster exists. The state of the VMs\n" +
-			"requires permission to list the topology or its claim.",
+			"For one cluster, the output shows its state and the causes, followed by etcd health, work in progress and the machines. For\n" +
+			"several clusters, it shows one row each. The exit code is 0 even if a cluster is unhealthy. The state is Unknown if the provider\n" +
+			"is not known to be running.\n\n" +
+			"The state includes the topology or claim of a cluster and its VMs, if you have permission to list that kind.",
 		Example: fmt.Sprintf("  %[1]s status\n  %[1]s status prod -w\n  %[1]s status prod -o json", c.Name),
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completeNames(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -78,7 +79,7 @@ func (c *Call) readFleet(ctx context.Context, names []string) (view.Fleet, error
 	if len(names) == 0 {
 		return f, nil
 	}
-	f.Clusters = slices.DeleteFunc(f.Clusters, func(v view.Cluster) bool { return !slices.Contains(names, v.Name) })
+	f.Clusters = slices.DeleteFunc(f.Clusters, func(v view.Cluster) bool { return v.Name != path.Base(names[0]) }) // It may be kind/name.
 	if len(f.Clusters) == 0 {
 		return f, fmt.Errorf("cluster %q not found in %s. To list all clusters, run: %s status -A", names[0], describeNamespace(ns), c.Name)
 	}

@@ -1,6 +1,7 @@
 package ichorctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,7 @@ import (
 type goal string
 
 const (
+	done      goal = "done"
 	ready     goal = "ready"
 	rolledOut goal = "rolled-out"
 	removed   goal = "removed"
@@ -35,18 +37,18 @@ const (
 
 // goalConditions maps each kind and goal to the condition that is True when the goal is reached.
 var goalConditions = map[string]map[goal]xpv2.ConditionType{
-	cluster.name:   {ready: xpv2.TypeReady, rolledOut: v1alpha1.TypeRolledOut, removed: ""},
-	machine.name:   {ready: xpv2.TypeReady, rolledOut: v1alpha1.TypeConfigApplied, removed: ""},
-	operation.name: {succeeded: v1alpha1.TypeSucceeded, removed: ""},
+	cluster.name:   {done: "", ready: xpv2.TypeReady, rolledOut: v1alpha1.TypeRolledOut, removed: ""},
+	machine.name:   {done: "", ready: xpv2.TypeReady, rolledOut: v1alpha1.TypeConfigApplied, removed: ""},
+	operation.name: {done: v1alpha1.TypeSucceeded, succeeded: v1alpha1.TypeSucceeded, removed: ""},
 }
 
-// watchRetryInterval is the interval at which a watch is restarted after it ends.
-const watchRetryInterval = 2 * time.Second
+// watchRetryInterval is the interval at which a watch is restarted after it ends, and at which a goal without a watch is checked.
+const watchRetryInterval = time.Second
 
 // waitExitCodes is the help text that all waiting commands share.
 const waitExitCodes = `Exit codes:
   0    success
-  1    an error occurred, the operation failed, or --timeout expired
+  1    an error occurred, the operation failed, the work is blocked, or --timeout expired
   130  you interrupted the wait with Ctrl-C; nothing is canceled`
 
 // errDetached ends a command when the user interrupts the wait.
@@ -55,42 +57,65 @@ var errDetached = errors.New("stopped waiting")
 func (c *Call) newWaitCommand() *cobra.Command {
 	until, timeout := "", time.Duration(0)
 	cmd := &cobra.Command{
-		Use:   "wait <cluster|machine|operation>",
+		Use:   "wait [cluster|topology|machine|operation]",
 		Short: "Wait for a resource to reach a state",
-		Long: "Wait for a resource to reach a state, and print its progress.\n\n" +
+		Long: "Wait for a resource to reach a state, and print its progress. Without a name, wait for each cluster in the namespace.\n\n" +
 			"Values of --for:\n" +
+			"  done        the cluster is Healthy, the machine needs no work, or the operation has succeeded\n" +
 			"  ready       the cluster or machine is Ready\n" +
 			"  rolled-out  the machine, or every machine in the cluster, is up to date\n" +
 			"  removed     the resource no longer exists\n" +
 			"  succeeded   the operation finished successfully on all machines\n\n" +
-			"If a topology uses a TalosMachineClass, ready and rolled-out also wait for the creation of the cluster, or of a machine that has\n" +
-			"a VM. For a cluster, rolled-out also waits until all VMs are running and match their template.\n\n" +
+			"done and rolled-out include the latest edit of the topology, and of each referenced Secret and ConfigMap that you can read. They\n" +
+			"fail when nothing advances and a cause is Blocked, or has been Degraded for ten minutes. A missing CNI does not end the wait.\n\n" +
 			waitExitCodes,
-		Example: fmt.Sprintf("  %[1]s wait prod --for rolled-out\n  %[1]s wait machine/prod-cp-4 --for ready --timeout 20m", c.Name),
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeQualifiedNames(cluster, machine, operation),
+		Example: fmt.Sprintf("  %[1]s wait prod\n  %[1]s wait machine/prod-cp-4 --for ready --timeout 20m", c.Name),
+		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completeQualifiedNames(cluster, machine, operation),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, remaining, err := c.findOrAwait(cmd.Context(), args[0], goal(until), timeout)
-			if errors.As(err, new(*missingError)) && until == string(removed) {
-				fmt.Fprintf(c.Out, "%s; treating it as removed\n", err)
-				return nil
+			if len(args) == 0 {
+				return c.waitForAll(cmd.Context(), goal(until), timeout)
 			}
-			if err != nil {
-				return err
-			}
-			if _, known := goalConditions[kindOf(o).name][goal(until)]; !known {
-				return fmt.Errorf("invalid --for=%q for %s: must be %s", until, displayName(o), joinAlternatives(goalNames(kindOf(o))))
-			}
-			return c.waitForGoal(cmd.Context(), o, goal(until), remaining)
+			return c.waitFor(cmd.Context(), args[0], goal(until), timeout)
 		},
 	}
-	cmd.Flags().StringVar(&until, "for", "", "State to wait for: ready, rolled-out, removed or succeeded (required)")
+	cmd.Flags().StringVar(&until, "for", string(done), "State to wait for: done, ready, rolled-out, removed or succeeded")
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "Maximum time to wait, such as 30m (default: no limit)")
-	_ = cmd.MarkFlagRequired("for")
 	_ = cmd.RegisterFlagCompletionFunc(
 		"for",
 		cobra.FixedCompletions(goalNames(cluster, machine, operation), cobra.ShellCompDirectiveNoFileComp),
 	)
 	return cmd
+}
+
+// waitForAll waits for each cluster in the namespace. The timeout applies to each.
+func (c *Call) waitForAll(ctx context.Context, until goal, timeout time.Duration) error {
+	_, ns, err := c.openSingleNamespace()
+	if err != nil {
+		return err
+	}
+	f, err := c.readFleet(ctx, nil)
+	if err == nil && len(f.Clusters) == 0 {
+		return fmt.Errorf("%s has no cluster to wait for", describeNamespace(ns))
+	}
+	for i := 0; err == nil && i < len(f.Clusters); i++ {
+		err = c.waitFor(ctx, cluster.name+"/"+f.Clusters[i].Name, until, timeout)
+	}
+	return err
+}
+
+func (c *Call) waitFor(ctx context.Context, name string, until goal, timeout time.Duration) error {
+	o, remaining, err := c.findOrAwait(ctx, name, until, timeout)
+	if errors.As(err, new(*missingError)) && until == removed {
+		fmt.Fprintf(c.Out, "%s; treating it as removed\n", err)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if _, known := goalConditions[kindOf(o).name][until]; !known {
+		return fmt.Errorf("invalid --for=%q for %s: must be %s", until, displayName(o), joinAlternatives(goalNames(kindOf(o))))
+	}
+	return c.waitForGoal(ctx, o, until, remaining)
 }
 
 // goalNames returns the sorted goals that the given kinds support.
@@ -123,6 +148,12 @@ type waiter struct {
 	until  goal
 	// pending describes why the topology of the object is not rolled out, or is empty.
 	pending string
+	// progress replaces the status of the object in the output, unless it is empty.
+	progress view.Link
+	// isSettled is true if the goal is done, and the cluster or machine needs no work.
+	isSettled bool
+	// blockedPolls counts the consecutive checks that have found the work blocked.
+	blockedPolls int
 	// lastMessage is the most recently printed message.
 	lastMessage string
 }
@@ -132,7 +163,8 @@ type waiter struct {
 func (f *waiter) getAndWatch(ctx context.Context) (bool, error) {
 	k, key := kindOf(f.object), client.ObjectKeyFromObject(f.object)
 	var err error
-	if f.until == rolledOut { // The topology is read first, so that the object is at least as recent.
+	followsState := f.until == rolledOut || f.until == done
+	if followsState { // The topology is read first, so that the object is at least as recent.
 		if f.pending, err = pendingTopologyChange(ctx, f.kube, f.object); err != nil {
 			return false, f.handleReadError(ctx, err)
 		}
@@ -143,8 +175,11 @@ func (f *waiter) getAndWatch(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, f.handleReadError(ctx, wrapForbidden(err, "get", k, key.Namespace))
 	}
-	if done, err := f.checkGoal(f.object); done || err != nil || f.pending != "" {
-		return done, err // A watch of the object would miss the progress of its topology.
+	if followsState { // A watch of the object would miss the progress of the others.
+		return f.checkState(ctx)
+	}
+	if isDone, err := f.checkGoal(f.object); isDone || err != nil {
+		return isDone, err
 	}
 	events, err := f.kube.Watch(ctx, k.newList(), &client.ListOptions{
 		Namespace: key.Namespace, FieldSelector: fields.OneTermEqualSelector(metav1.ObjectNameField, key.Name),
@@ -172,8 +207,8 @@ func (f *waiter) watch(ctx context.Context, events <-chan watch.Event) (bool, er
 			case e.Type == watch.Deleted:
 				return f.handleDeletion()
 			}
-			if done, err := f.checkGoal(o); done || err != nil {
-				return done, err
+			if isDone, err := f.checkGoal(o); isDone || err != nil {
+				return isDone, err
 			}
 		}
 	}
@@ -191,7 +226,7 @@ func (f *waiter) handleReadError(ctx context.Context, err error) error {
 }
 
 func (f *waiter) handleDeletion() (bool, error) {
-	if f.until != removed {
+	if f.until != removed && (f.until != done || f.object.GetDeletionTimestamp() == nil) {
 		return false, fmt.Errorf("%s was deleted before reaching the state %s", f.name, f.until)
 	}
 	f.printProgress("removed")
@@ -204,7 +239,7 @@ func (f *waiter) checkGoal(o client.Object) (bool, error) {
 	if o.GetUID() != f.uid {
 		return f.handleDeletion()
 	}
-	status := view.Summarize(o)
+	status := cmp.Or(f.progress, view.Summarize(o, f.Clock.Now()))
 	cond, finished := xpv2.Condition{}, false
 	switch o := o.(type) {
 	case *v1alpha1.TalosCluster:
@@ -218,11 +253,12 @@ func (f *waiter) checkGoal(o client.Object) (bool, error) {
 		}
 	}
 	current := cond.ObservedGeneration == 0 || cond.ObservedGeneration >= o.GetGeneration()
+	isReached := cond.Status == corev1.ConditionTrue || f.isSettled
 	switch {
 	case f.until == removed:
-	case cond.Status == corev1.ConditionTrue && f.pending != "":
+	case isReached && f.pending != "":
 		status = view.Link{Message: f.pending}
-	case cond.Status == corev1.ConditionTrue && current:
+	case isReached && current:
 		f.printProgress(string(f.until))
 		return true, nil
 	case finished:

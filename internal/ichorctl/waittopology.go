@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
@@ -57,12 +58,15 @@ func describePending(u *unstructured.Unstructured, needsAllMachines bool) (strin
 		return "", fmt.Errorf("cannot read the conditions of %s %q: %w", u.GetKind(), u.GetName(), err)
 	}
 	synced, upToDate := t.Status.GetCondition(xpv2.TypeSynced), t.Status.GetCondition(topology.TypeMachinesUpToDate)
+	removal := t.Status.GetCondition(topology.TypeRemoval)
 	vms := t.Status.GetCondition(topology.TypeVMsReady) // Only a topology that uses a class has this condition.
 	switch {
 	case synced.Status != corev1.ConditionTrue || (synced.ObservedGeneration != 0 && synced.ObservedGeneration < u.GetGeneration()):
 		return fmt.Sprintf("Crossplane has not applied the latest spec of %s %s yet. %s", u.GetKind(), u.GetName(), synced.Message), nil
 	case needsAllMachines && upToDate.Status != corev1.ConditionTrue:
 		return fmt.Sprintf("%s: %s", upToDate.Reason, upToDate.Message), nil
+	case needsAllMachines && reasons.ClassOf(removal.Reason) != reasons.Settled:
+		return fmt.Sprintf("%s: %s", removal.Reason, removal.Message), nil
 	case needsAllMachines && vms.Reason != "" && vms.Status != corev1.ConditionTrue:
 		return fmt.Sprintf("%s: %s", vms.Reason, vms.Message), nil
 	}

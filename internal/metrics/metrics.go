@@ -41,8 +41,21 @@ var (
 	voters = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace,
 		Name:      "etcd_voters",
-		Help:      "Number of etcd voters in a cluster, by health (true, false). Absent while the number is unknown.",
+		Help: "Number of etcd voters in a cluster, by health (true, false, or out_of_service if it is down for a repair). " +
+			"Absent while the number is unknown.",
 	}, []string{"namespace", "cluster", "healthy"})
+
+	clusterState = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace,
+		Name:      "cluster_state",
+		Help:      "1 for the state that a TalosCluster publishes: Healthy, Changing, Waiting, Blocked or Degraded.",
+	}, []string{"namespace", "cluster", "state"})
+
+	outOfService = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Namespace: namespace,
+		Name:      "machines_out_of_service",
+		Help:      "Number of machines in a cluster that are out of service.",
+	}, []string{"namespace", "cluster"})
 
 	etcdUnreachable = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Namespace: namespace,
@@ -115,7 +128,7 @@ func Register(r prometheus.Registerer, reasons ...string) error {
 	}
 	for _, c := range []prometheus.Collector{
 		removals, refusals, bootstraps, lockHeld, voters, rollout, rolloutSince, credentialsExpiry, snapshotTaken, snapshotDue, observed,
-		etcdUnreachable, etcdSplit, backedUp, &overdueReconciles,
+		etcdUnreachable, etcdSplit, backedUp, clusterState, outOfService, &overdueReconciles,
 	} {
 		if err := r.Register(c); err != nil {
 			return fmt.Errorf("cannot register a metric: %w", err)
@@ -141,14 +154,26 @@ func LockHeld(ns, cluster, holder string) {
 	}
 }
 
-// Voters records the total and healthy number of etcd voters in a cluster. A negative number means unknown.
-func Voters(ns, cluster string, all, healthy int) {
+// State records the state of a cluster, and how many of its machines are out of service.
+func State(ns, cluster, is string, out int) {
+	for _, s := range []string{"Healthy", "Changing", "Waiting", "Blocked", "Degraded"} {
+		if s != is {
+			clusterState.DeleteLabelValues(ns, cluster, s)
+		}
+	}
+	clusterState.WithLabelValues(ns, cluster, is).Set(1)
+	outOfService.WithLabelValues(ns, cluster).Set(float64(out))
+}
+
+// Voters records the etcd voters of a cluster: all, the healthy ones, and those that are down for a repair. A negative number means unknown.
+func Voters(ns, cluster string, all, healthy, absent int) {
 	if all < 0 || healthy < 0 {
 		voters.DeletePartialMatch(labels(ns, cluster))
 		return
 	}
 	voters.WithLabelValues(ns, cluster, "true").Set(float64(healthy))
-	voters.WithLabelValues(ns, cluster, "false").Set(float64(all - healthy))
+	voters.WithLabelValues(ns, cluster, "false").Set(float64(all - healthy - absent))
+	voters.WithLabelValues(ns, cluster, "out_of_service").Set(float64(absent))
 }
 
 // EtcdUnreachable records whether no control plane node of a cluster returns the etcd member list. The voter counts are absent in that
@@ -235,6 +260,7 @@ func (d *overdueCollector) Collect(to chan<- prometheus.Metric) {
 func Forget(ns, cluster string) {
 	for _, v := range []*prometheus.GaugeVec{
 		lockHeld, voters, etcdUnreachable, etcdSplit, rollout, rolloutSince, credentialsExpiry, snapshotTaken, snapshotDue, backedUp,
+		clusterState, outOfService,
 	} {
 		v.DeletePartialMatch(labels(ns, cluster))
 	}

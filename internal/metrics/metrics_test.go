@@ -47,9 +47,11 @@ func TestMetrics(t *testing.T) {
 	LockHeld("metal", "prod", "TalosMachine/cp-2") // replaces the holder before it
 	LockHeld("metal", "test", "TalosMachine/cp-1")
 	LockHeld("metal", "test", "") // free
-	Voters("metal", "prod", 3, 2)
-	Voters("metal", "test", 3, 2)
-	Voters("metal", "test", -1, -1) // no longer known
+	State("metal", "prod", "Changing", 0)
+	State("metal", "prod", "Blocked", 1) // replaces the state before it
+	Voters("metal", "prod", 5, 3, 1)
+	Voters("metal", "test", 3, 2, 0)
+	Voters("metal", "test", -1, -1, 0) // no longer known
 	EtcdUnreachable("metal", "prod", false)
 	EtcdUnreachable("metal", "test", true)
 	EtcdSplit("metal", "prod", true)
@@ -69,7 +71,10 @@ func TestMetrics(t *testing.T) {
 		"ichor_refusals_total{NoLeader}":                         0,
 		"ichor_bootstraps_total{prod,metal}":                     1,
 		"ichor_lock_held{prod,TalosMachine/cp-2,metal}":          1,
-		"ichor_etcd_voters{prod,true,metal}":                     2,
+		"ichor_cluster_state{prod,metal,Blocked}":                1,
+		"ichor_machines_out_of_service{prod,metal}":              1,
+		"ichor_etcd_voters{prod,out_of_service,metal}":           1,
+		"ichor_etcd_voters{prod,true,metal}":                     3,
 		"ichor_etcd_voters{prod,false,metal}":                    1,
 		"ichor_etcd_unreachable{prod,metal}":                     0,
 		"ichor_etcd_unreachable{test,metal}":                     1,

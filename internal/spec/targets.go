@@ -29,7 +29,9 @@ func Targets(op *v1alpha1.TalosOperation, machines []v1alpha1.TalosMachine) (fou
 	for i := range machines {
 		m := &machines[i]
 		named := slices.Contains(t.Machines, m.GetName())
-		is := named || m.Spec.ForProvider.Role == t.Role || selector.Matches(labels.Set(m.GetLabels()))
+		isSkipped := m.Spec.ForProvider.OutOfService &&
+			!slices.ContainsFunc(op.Status.Turns, func(turn v1alpha1.OperationTurn) bool { return turn.Machine == m.GetName() })
+		is := named || (!isSkipped && (m.Spec.ForProvider.Role == t.Role || selector.Matches(labels.Set(m.GetLabels()))))
 		if m.ClusterName() != op.Spec.ClusterRef.Name || !is {
 			continue
 		}

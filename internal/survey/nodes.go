@@ -137,6 +137,7 @@ func (r nodeReader) nodeFacts(n *corev1.Node, object *v1alpha1.TalosMachine) fac
 		Name:           n.GetName(),
 		KubeletVersion: n.Status.NodeInfo.KubeletVersion,
 		Cordoned:       n.Spec.Unschedulable,
+		Service:        facts.Service(n.GetAnnotations()[v1alpha1.AnnotationOutOfService]),
 		AwaitsImage:    spec.AwaitsImage(n),
 		CordonedAt:     eviction.CordonedAt(n),
 		OwnCordon:      r.signs(facts.MachineID(object.GetUID()), n.GetAnnotations()[v1alpha1.AnnotationCordonedBy]),
@@ -156,6 +157,7 @@ func (r nodeReader) nodeFacts(n *corev1.Node, object *v1alpha1.TalosMachine) fac
 	for _, c := range n.Status.Conditions {
 		if c.Type == corev1.NodeReady && !f.Ready {
 			f.NotReadySince = c.LastTransitionTime.Time
+			f.LacksNetwork = f.ReportsNotReady && strings.Contains(c.Message, "NetworkReady=false")
 		}
 	}
 	return f

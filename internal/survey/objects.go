@@ -76,8 +76,8 @@ type objects struct {
 
 	// failed lists the changes that failed on machines that were later removed.
 	failed []facts.FailedChange
-	// pausedTopology names the paused topology or claim of the cluster, or is empty. It is read only for decisions under the lock.
-	pausedTopology string
+	// pausedTopology is read only for decisions under the lock.
+	pausedTopology pause
 	// declared and machines hold the same machines as API objects and as facts, sorted by name.
 	declared []*v1alpha1.TalosMachine
 	machines []facts.Machine
@@ -182,13 +182,16 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 		Rollout:      rolloutPolicyOf(o.cluster, o.machines, o.takenAt),
 		Etcd:         facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("no etcd member was queried")},
 	}
-	f.Rollout.UnmetCheck, f.Rollout.Suspended = o.failedCheck, cmp.Or(f.Rollout.Suspended, o.pausedTopology)
+	f.Rollout.UnmetCheck, f.Rollout.Suspended = o.failedCheck, cmp.Or(f.Rollout.Suspended, o.pausedTopology.paused)
+	f.Rollout.PauseUnknown = o.pausedTopology.unreadable
 	if o.cluster != nil {
 		for i, m := range o.declared {
 			earlier := &o.machines[i].Previous
 			earlier.Outgrown = earlier.Talos != "" &&
 				compat.CheckTalosUnder(o.cluster.Status.AtProvider.Versions.Kubernetes, earlier.Talos) != nil
 			is, notes := m.Status.AtProvider.Config, o.cluster.GetAnnotations()
+			o.machines[i].Config.WasInSync = is.LastInSync != "" && is.LastInSync == v1alpha1.SpecRevision(
+				o.cluster.GetGeneration(), m.GetGeneration(), notes[v1alpha1.AnnotationKubelets], notes[v1alpha1.AnnotationRotation])
 			if is.Kubelets != notes[v1alpha1.AnnotationKubelets] || is.Rotation != notes[v1alpha1.AnnotationRotation] {
 				o.machines[i].Config.Compared = -1 // The desired kubelet version or CAs may have changed since the comparison.
 			}
@@ -275,7 +278,7 @@ func SetSpecFacts(f *facts.Machine, m *v1alpha1.TalosMachine) {
 	f.Expendable, f.LastLocalVolumes = facts.NamesOf(p.Reset.ExpendableVolumes...), RecordedLocalVolumes(m)
 	f.Approved, f.HasTalos = p.Approved, m.Status.AtProvider.InstallDisk != nil && m.Status.AtProvider.InstallDisk.Installed != ""
 	f.AllowDelete = notes[v1alpha1.AnnotationAllowDelete] == "true" && !isDeletionCanceled(m)
-	f.Holds, f.Restrictions = holdsOf(m), restrictionsOf(m)
+	f.Holds, f.Restrictions, f.OutOfService = holdsOf(m), restrictionsOf(m), p.OutOfService
 	f.RemoveUnreachable = p.Unreachable.Policy == v1alpha1.UnreachableRemoveMember
 	f.AcceptedUnwiped = strings.ToLower(notes[v1alpha1.AnnotationAcceptUnwipedDisk])
 	f.Disposable, f.HasVM = p.Reset.Disposable, notes[topology.AnnotationVM] != ""

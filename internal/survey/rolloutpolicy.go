@@ -24,7 +24,7 @@ func rolloutPolicyOf(c *v1alpha1.TalosCluster, machines []facts.Machine, now tim
 	}
 	r, workers := c.Spec.ForProvider.Rollout, 0
 	for _, m := range machines {
-		if m.Role == facts.Worker && m.Approved && !m.Removed {
+		if m.Role == facts.Worker && m.Approved && !m.Removed && !m.OutOfService {
 			workers++
 		}
 	}
@@ -83,7 +83,7 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 		Unknown:       is.State == v1alpha1.ConfigUnknown && !is.Undone,
 		Reverted:      is.State == v1alpha1.ConfigReverted,
 		Upgraded:      record.Talos != "",
-		Frozen:        restrictions.Paused || restrictions.NoUpdate,
+		Frozen:        restrictions.Paused || restrictions.NoUpdate || m.Spec.ForProvider.OutOfService,
 	}
 	if is.Rotation != "" && is.State == v1alpha1.ConfigUnknown {
 		f.Pending = true // The machine may still need the CA that other machines are about to drop.
@@ -101,7 +101,7 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	case phase.Postponed:
 		f.Postponed = record.At.Time
 	default:
-		f.Unverified = record.Phase().IsRunning()
+		f.Unverified = record.Phase().IsRunning() && !m.Spec.ForProvider.OutOfService // The user has accepted its failure.
 	}
 	if f.Unverified || f.Reverted || f.Failed != "" {
 		f.Description, f.Talos = record.With(), record.TalosVersion()

@@ -18,23 +18,25 @@ import (
 // labelClaimName is the label in which Crossplane records the claim of a composed resource.
 const labelClaimName = "crossplane.io/claim-name"
 
-// pausedTopology names the topology or claim of a cluster that has the Crossplane pause annotation, or returns an empty string.
+// A pause names the topology or claim that has the Crossplane pause annotation, and the one that the provider may not read.
+type pause struct{ paused, unreadable string }
+
+// pausedTopology reads the pause of the topology and the claim of a cluster.
 // Crossplane does not run the composition function for a paused topology, so the annotation cannot be passed on to the TalosCluster.
-//
-// Crossplane does not grant providers access to topologies. Without that access the annotation has no effect on the machines, and the
-// webhook warns when it is set.
-func pausedTopology(ctx context.Context, r client.Reader, c *v1alpha1.TalosCluster) (string, error) {
+func pausedTopology(ctx context.Context, r client.Reader, c *v1alpha1.TalosCluster) (pause, error) {
 	for _, owner := range topologiesOf(c) {
 		kind, key := owner.Kind, client.ObjectKeyFromObject(owner)
 		switch err := r.Get(ctx, key, owner); {
-		case kerrors.IsNotFound(err), kerrors.IsForbidden(err), apimeta.IsNoMatchError(err):
+		case kerrors.IsNotFound(err), apimeta.IsNoMatchError(err):
+		case kerrors.IsForbidden(err): // Crossplane does not grant providers access to topologies.
+			return pause{unreadable: kind + " " + key.Name}, nil
 		case err != nil:
-			return "", fmt.Errorf("cannot check whether %s %q is paused: %w", kind, key.Name, err)
+			return pause{}, fmt.Errorf("cannot check whether %s %q is paused: %w", kind, key.Name, err)
 		case meta.IsPaused(owner):
-			return kind + " " + key.Name, nil
+			return pause{paused: kind + " " + key.Name}, nil
 		}
 	}
-	return "", nil
+	return pause{}, nil
 }
 
 // topologiesOf returns references to the topology that composed a cluster, and to its claim.

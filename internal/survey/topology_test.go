@@ -35,13 +35,15 @@ func TestPausedTopology(t *testing.T) {
 	for name, tc := range map[string]struct {
 		owner   string
 		reader  topologyReader
-		want    string
+		want    pause
 		wantErr bool
 	}{
-		"NotPaused":        {owner: topology.KindTopology},
-		"Topology":         {owner: topology.KindTopology, reader: topologyReader{paused: topology.KindTopology}, want: "TalosTopology prod-x1"},
-		"Claim":            {owner: topology.KindLegacyTopology, reader: topologyReader{paused: topology.KindClaim}, want: "TalosTopologyClaim prod"},
-		"WithoutTheRole":   {owner: topology.KindTopology, reader: topologyReader{err: forbidden}},
+		"NotPaused": {owner: topology.KindTopology},
+		"Topology":  {owner: topology.KindTopology, reader: topologyReader{paused: topology.KindTopology}, want: pause{paused: "TalosTopology prod-x1"}},
+		"Claim": {
+			owner: topology.KindLegacyTopology, reader: topologyReader{paused: topology.KindClaim}, want: pause{paused: "TalosTopologyClaim prod"},
+		},
+		"WithoutTheRole":   {owner: topology.KindTopology, reader: topologyReader{err: forbidden}, want: pause{unreadable: "TalosTopology prod-x1"}},
 		"UnknownIsAnError": {owner: topology.KindTopology, reader: topologyReader{err: errors.New("timeout")}, wantErr: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -53,7 +55,7 @@ func TestPausedTopology(t *testing.T) {
 			}}
 			got, err := pausedTopology(t.Context(), tc.reader, c)
 			if got != tc.want || (err != nil) != tc.wantErr {
-				t.Errorf("pausedTopology() = %q, %v; want %q, error: %t", got, err, tc.want, tc.wantErr)
+				t.Errorf("pausedTopology() = %+v, %v; want %+v, error: %t", got, err, tc.want, tc.wantErr)
 			}
 		})
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	fnv1 "github.com/crossplane/function-sdk-go/proto/v1"
 	"google.golang.org/protobuf/types/known/structpb"
 	corev1 "k8s.io/api/core/v1"
@@ -16,6 +15,7 @@ import (
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/planner"
+	"github.com/maesh/provider-ichor/internal/state"
 )
 
 // Conditions returns the conditions of the topology. It returns all of them on every reconcile, because an omitted condition keeps its
@@ -92,7 +92,7 @@ func clusterReady(in *Input, p Plan) *fnv1.Condition {
 }
 
 func machinesReady(p Plan) *fnv1.Condition {
-	waiting := slices.DeleteFunc(p.staying(), Planned.Ready)
+	waiting := slices.DeleteFunc(p.inService(), Planned.Ready)
 	missing := p.missingMachines()
 
 	for _, name := range missing {
@@ -111,7 +111,7 @@ func machinesReady(p Plan) *fnv1.Condition {
 		return newCondition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllReady, "")
 	}
 	return newCondition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotReady,
-		fmt.Sprintf("%d of %d machines are not ready: %s", len(waiting), len(p.staying())+len(missing), summarizeMachines(waiting)))
+		fmt.Sprintf("%d of %d machines are not ready: %s", len(waiting), len(p.inService())+len(missing), summarizeMachines(waiting)))
 }
 
 // upToDate returns the condition that reports whether the machines run the spec. Unapproved machines are ignored.
@@ -144,19 +144,14 @@ func upToDate(in *Input, p Plan) *fnv1.Condition {
 		fmt.Sprintf("%d of %d machines are not up to date: %s", len(behind), approved, summarizeMachines(behind)))
 }
 
-// updateFailures are the reasons of ConfigApplied that persist until a user acts.
-var updateFailures = []string{
-	reasons.ConfigRejected, reasons.DiskLost, reasons.MachineNotAllowed, reasons.Reverted, reasons.RolledBack, reasons.VersionDiffers,
-	reasons.RolloutStopped, reasons.KeyNotEnrolled, reasons.LastKeyFailed,
-}
-
+// hasFailedUpdate reports whether ConfigApplied stays false until a user acts.
 func (p Planned) hasFailedUpdate() bool {
-	return p.Existing != nil && p.Existing.Configured.False() && slices.Contains(updateFailures, p.Existing.Configured.Reason)
+	return p.Existing != nil && p.Existing.Configured.False() && reasons.ClassOf(p.Existing.Configured.Reason) >= reasons.Blocked
 }
 
 // countApproved counts the approved machines, and returns those that do not report the desired configuration as applied.
 func (p Plan) countApproved() (n int, behind []Planned) {
-	for _, m := range p.staying() {
+	for _, m := range p.inService() {
 		if !m.Approved {
 			continue
 		}
@@ -204,12 +199,9 @@ func (p Planned) primaryProblem() planner.Condition {
 
 // isStuck reports whether a machine has a problem, as opposed to starting normally or waiting for its place in the rollout order.
 func (p Planned) isStuck() bool {
-	normal := []string{
-		"", string(xpv2.ReasonCreating), reasons.Booting, reasons.AwaitingCluster, reasons.WaitingForTurn,
-		reasons.AwaitingReplacement,
-	}
 	reason := p.primaryProblem().Reason
-	return !slices.Contains(normal, reason) || (reason == reasons.Booting && p.Existing.EtcdBlocked)
+	return (reasons.ClassOf(reason) > reasons.Advancing && reason != reasons.AwaitingCluster) ||
+		(reason == reasons.Booting && p.Existing.EtcdBlocked)
 }
 
 func machinesListed(p Plan) *fnv1.Condition {
@@ -282,7 +274,7 @@ func deletionProtected(in *Input, p Plan) *fnv1.Condition {
 
 func newCondition(t string, s fnv1.Status, reason, message string) *fnv1.Condition {
 	c := &fnv1.Condition{Type: t, Status: s, Reason: reason, Target: fnv1.Target_TARGET_COMPOSITE_AND_CLAIM.Enum()}
-	if message != "" {
+	if message = state.ForTopology(message); message != "" {
 		c.Message = &message
 	}
 	return c
@@ -298,9 +290,9 @@ func formatVersions(running []string, declared string) string {
 }
 
 // Status returns the status of the topology.
-func Status(in *Input, p Plan) (*structpb.Struct, error) {
+func Status(in *Input, p Plan, summary v1alpha1.Summary) (*structpb.Struct, error) {
 	s := topology.TalosTopologyStatus{
-		Cluster: in.Owner.Base(), Kept: p.Kept, VMs: vmStatuses(in, p), Endpoint: p.Endpoint.URL,
+		Summary: summary, Cluster: in.Owner.Base(), Kept: p.Kept, VMs: vmStatuses(in, p), Endpoint: p.Endpoint.URL,
 		LastNumbers: p.LastNumbers, RefusedVMs: in.Refusals,
 		Versions: topology.VersionsSummary{
 			Talos:      formatVersions(in.Cluster.Running.Talos, in.Spec.Versions.Normalized().Talos),

@@ -12,6 +12,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/planner"
 )
 
@@ -117,8 +118,9 @@ func TestUpToDateReason(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
+			existing := &Machine{Object: &v1alpha1.TalosMachine{}, Configured: tc.machine}
 			plan := Plan{
-				Planned: []Planned{{Desired: planner.Desired{Entry: planner.Entry{Approved: true}}, Existing: &Machine{Configured: tc.machine}}},
+				Planned: []Planned{{Desired: planner.Desired{Entry: planner.Entry{Approved: true}}, Existing: existing}},
 			}
 			if diff := cmp.Diff(tc.want, upToDate(tc.rollout.input(t), plan).GetReason()); diff != "" {
 				t.Errorf("reason: -want, +got:\n%s", diff)

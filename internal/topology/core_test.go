@@ -149,6 +149,7 @@ func (c *core) find(s *fnv1.ResourceSelector) *fnv1.Resources {
 
 // pass is one reconcile of the topology. It returns what changed, one change a line.
 func (c *core) pass() []string {
+	c.publishState()
 	c.req = c.request()
 	rsp, before := c.run(c.req), c.rsp
 	c.rsp = rsp

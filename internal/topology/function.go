@@ -65,24 +65,25 @@ func compose(req *fnv1.RunFunctionRequest, rsp *fnv1.RunFunctionResponse, now ti
 	if err != nil {
 		return err
 	}
-	claim := claimObserved(req)
+	claim, conditions := claimObserved(req), Conditions(in, plan)
+	summary := summarize(in, plan, conditions)
 	switch isBreakerOpen := !in.LookedAt.IsZero(); {
 	case plan.isBetweenSteps(in), isBreakerOpen && len(plan.VMs) > 0:
 		rsp.Meta.Ttl = durationpb.New(stepTTL)
-	case isBreakerOpen, !in.isSettled(plan), claim.GetReason() == topology.ReasonSpecDiffers:
+	case isBreakerOpen, !in.isSettled(plan), needsPoll(summary), claim.GetReason() == topology.ReasonSpecDiffers:
 		rsp.Meta.Ttl = durationpb.New(activeTTL)
 	}
 	objects, err := Render(in, plan)
 	if err != nil {
 		return err
 	}
-	status, err := Status(in, plan)
+	status, err := Status(in, plan, summary)
 	if err != nil {
 		return err
 	}
 	rsp.Desired = mergeDesired(in, req.GetDesired(), objects, status)
 	rsp.Requirements = requirements(in, plan)
-	rsp.Conditions = append(rsp.GetConditions(), Conditions(in, plan)...)
+	rsp.Conditions = append(rsp.GetConditions(), conditions...)
 	if claim != nil {
 		rsp.Conditions = append(rsp.Conditions, claim)
 	}

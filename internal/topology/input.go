@@ -3,6 +3,7 @@ package topology
 import (
 	"time"
 
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	protection "github.com/crossplane/crossplane/apis/v2/protection/v1beta1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -61,6 +62,9 @@ type Input struct {
 	LastRefusal string
 	// LastNumbers is the value in the status.
 	LastNumbers map[string]int
+	// Summary and Conditions are those in the status.
+	Summary    v1alpha1.Summary
+	Conditions []xpv2.Condition
 	// ReportsVMs is true if the topology already has the VMsReady condition.
 	ReportsVMs bool
 }

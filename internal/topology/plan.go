@@ -141,6 +141,11 @@ func (p Plan) staying() []Planned {
 	return slices.DeleteFunc(slices.Clone(p.Planned), func(m Planned) bool { return m.Prepare })
 }
 
+// inService returns the staying machines that count for readiness and rollouts.
+func (p Plan) inService() []Planned {
+	return slices.DeleteFunc(p.staying(), func(m Planned) bool { return m.Existing != nil && m.Existing.Object.Spec.ForProvider.OutOfService })
+}
+
 // composesNothing reports whether there is nothing to keep or protect.
 func (p Plan) composesNothing() bool { return p.AwaitsTeardown || (p.SpecErr != nil && p.IsNew) }
 
@@ -149,5 +154,5 @@ func (in *Input) isSettled(p Plan) bool {
 	return in.isUsable() && !in.Owner.AllowDelete && !in.Owner.Unsynced && len(in.Refusals) == 0 &&
 		!slices.ContainsFunc(p.VMs, func(v PlannedVM) bool { return v.Unwanted || v.Machine == nil || !v.Machine.Approved }) &&
 		p.Removal.Reason == topology.ReasonNothingToRemove &&
-		!slices.ContainsFunc(p.Planned, func(m Planned) bool { return m.Approved && !m.Ready() })
+		!slices.ContainsFunc(p.inService(), func(m Planned) bool { return m.Approved && !m.Ready() })
 }

@@ -9,9 +9,11 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/state"
 	"github.com/maesh/provider-ichor/internal/test/fakeetcd"
 )
 
@@ -86,15 +88,41 @@ func (c *core) settle() {
 	}
 }
 
+// publishState writes the state of the cluster, as the provider does after each change.
+func (c *core) publishState() {
+	u, there := c.objects[nameCluster]
+	if !there || u.Object["status"] == nil {
+		return
+	}
+	convert := func(from *unstructured.Unstructured, to any) {
+		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(from.Object, to); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	objects := state.Cluster{TalosCluster: &v1alpha1.TalosCluster{}}
+	convert(u, objects.TalosCluster)
+	for i, m := range c.machines() {
+		objects.Machines = append(objects.Machines, &v1alpha1.TalosMachine{})
+		convert(m, objects.Machines[i])
+	}
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(ptr.To(objects.Summarize(c.clock.Now())))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	for _, name := range []string{"state", "activity", "problems"} {
+		put(u, fields[name], "status", name)
+	}
+}
+
 // settleEtcd lets approved control planes join while etcd accepts them, and returns the members for the status of the TalosCluster.
 func (c *core) settleEtcd() []any {
 	members, healthy := []any{}, 0
 	add := func(m *unstructured.Unstructured) {
-		state := "unknown"
+		health := "unknown"
 		if !isDead(m) {
-			state, healthy = "yes", healthy+1
+			health, healthy = "yes", healthy+1
 		}
-		members = append(members, map[string]any{"id": "1", "healthy": state, "machine": m.GetName()})
+		members = append(members, map[string]any{"id": "1", "healthy": health, "machine": m.GetName()})
 	}
 	var joining []*unstructured.Unstructured
 	for _, m := range c.machines() {

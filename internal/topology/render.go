@@ -258,7 +258,7 @@ func guardReason(in *Input, kind, name string) string {
 			kind, name)
 	}
 	return fmt.Sprintf("This is a running Talos cluster. To tear down the cluster and wipe its machines, annotate the %s %s with %s: "+
-		"\"true\" and delete it again",
+		"\"true\" and delete it again. The annotation takes effect after a few seconds",
 		kind, name, v1alpha1.AnnotationAllowDelete)
 }
 

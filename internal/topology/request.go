@@ -60,6 +60,7 @@ type xr struct {
 	} `json:"spec"`
 	Status struct {
 		xpv2.ConditionedStatus `json:",inline"`
+		v1alpha1.Summary       `json:",inline"`
 
 		RefusedVMs  []topology.VMRefusal `json:"refusedVMs"`
 		LastNumbers map[string]int       `json:"lastNumbers"`
@@ -87,6 +88,7 @@ func Parse(req *fnv1.RunFunctionRequest, now time.Time) (*Input, error) {
 		VMKinds: map[string]metav1.TypeMeta{}, ClassVMs: map[string][]string{}, VMNames: map[string]bool{},
 		Reservations: map[string]*Resource{}, ListedReservations: map[string]string{}, HeldAddresses: map[string]bool{},
 		ReportsVMs: x.Status.GetCondition(topology.TypeVMsReady).Reason != "", LastNumbers: x.Status.LastNumbers,
+		Summary: x.Status.Summary, Conditions: x.Status.Conditions,
 	}
 	if responsive := x.Status.GetCondition(typeResponsive); responsive.Status == corev1.ConditionFalse {
 		since := responsive.LastTransitionTime.Time // The breaker stays open for five minutes, so one whole-minute tick falls just after that.

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -146,6 +147,7 @@ func passes(c *core, times int, said map[string]string) string {
 		if c.rsp.GetDesired().GetComposite().GetReady() == fnv1.Ready_READY_TRUE {
 			state = "ready"
 		}
+		state += describeSummary(c)
 		if c.rsp.GetMeta().GetTtl().AsDuration() == activeTTL {
 			state += ", looked at again soon"
 		}
@@ -172,6 +174,16 @@ func passes(c *core, times int, said map[string]string) string {
 		return "nothing changes\n"
 	}
 	return b.String()
+}
+
+// describeSummary returns the published state with the reasons of its problems.
+func describeSummary(c *core) string {
+	status := c.rsp.GetDesired().GetComposite().GetResource().GetFields()["status"].GetStructValue().GetFields()
+	text := ", " + cmp.Or(status["state"].GetStringValue(), "no state")
+	for _, p := range status["problems"].GetListValue().GetValues() {
+		text += " " + p.GetStructValue().GetFields()["reason"].GetStringValue()
+	}
+	return text
 }
 
 // convergence runs the controllers until nothing changes. It returns the created and deleted objects, and the final conditions. With the

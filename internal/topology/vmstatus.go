@@ -3,6 +3,7 @@ package topology
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -150,10 +151,26 @@ func vmsReady(in *Input, p Plan) *fnv1.Condition {
 	case len(byState[topology.ReasonDeleting]) > 0:
 		reason, message = topology.ReasonDeleting, "Deleting the VMs of "+planner.JoinTruncated(byState[topology.ReasonDeleting])
 	default:
-		return newCondition(topology.TypeVMsReady, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonRunning, "")
+		return newCondition(topology.TypeVMsReady, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonRunning, sharedDomainNotice(in, p))
 	}
-
 	return newCondition(topology.TypeVMsReady, fnv1.Status_STATUS_CONDITION_FALSE, reason, message)
+}
+
+// sharedDomainNotice names two control planes in one failure domain while another domain has none, or is empty.
+func sharedDomainNotice(in *Input, p Plan) string {
+	g, byDomain := in.controlPlaneGroup(), map[string][]string{}
+	for _, v := range p.VMs {
+		if v.Record.Pool == "" && v.FailureDomain != "" {
+			byDomain[v.FailureDomain] = append(byDomain[v.FailureDomain], v.Name)
+		}
+	}
+	for _, domain := range slices.Sorted(maps.Keys(byDomain)) {
+		if names := byDomain[domain]; g != nil && len(names) > 1 && len(byDomain) < len(g.Domains) {
+			return fmt.Sprintf("The control planes %s share the failure domain %s. When the other domains work, add one of them to "+
+				"spec.removals", strings.Join(names, ", "), domain)
+		}
+	}
+	return ""
 }
 
 // classProblems returns the problems that concern a whole group.

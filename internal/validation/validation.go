@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -104,16 +105,24 @@ func checkVersionChange(c *v1alpha1.TalosCluster, to v1alpha1.ClusterVersions, a
 		err := cmp.Or(compat.CheckTalosStep(running.Talos, to.Talos), compat.CheckEtcdStep(running.Talos, to.Talos),
 			compat.CheckTalosUnder(running.Kubernetes, to.Talos))
 		if err != nil {
-			return &machineconfig.FieldError{Field: at + ".versions.talos", Value: to.Talos, Problem: err.Error()}
+			return &machineconfig.FieldError{Field: at + ".versions.talos", Value: to.Talos, Problem: err.Error() + outOfServiceNotice(c)}
 		}
 	}
 	if to.Kubernetes != from.Kubernetes {
 		err := cmp.Or(compat.CheckStep(running.Kubernetes, to.Kubernetes), compat.CheckKubernetesOn(running.Talos, to.Kubernetes))
 		if err != nil {
-			return &machineconfig.FieldError{Field: at + ".versions.kubernetes", Value: to.Kubernetes, Problem: err.Error()}
+			return &machineconfig.FieldError{Field: at + ".versions.kubernetes", Value: to.Kubernetes, Problem: err.Error() + outOfServiceNotice(c)}
 		}
 	}
 	return nil
+}
+
+// outOfServiceNotice names the machines that keep their versions during upgrades, as a message suffix.
+func outOfServiceNotice(c *v1alpha1.TalosCluster) string {
+	if names := c.Status.AtProvider.OutOfService; len(names) > 0 {
+		return ". These machines are not upgraded while they are out of service: " + strings.Join(names, ", ")
+	}
+	return ""
 }
 
 // CheckAddresses rejects an address or a maintenance address that is not a valid address of a single machine.

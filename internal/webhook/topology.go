@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	admissionv1 "k8s.io/api/admission/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
 
@@ -31,26 +29,8 @@ type topologyValidator struct {
 	reader  client.Reader
 }
 
-// Handle rejects a topology that cannot produce a valid cluster, and warns if pausing it would not pause its machines.
+// Handle rejects a topology that cannot produce a valid cluster, unless the stored topology has the same problem.
 func (v *topologyValidator) Handle(ctx context.Context, r admission.Request) admission.Response {
-	return v.validate(ctx, r).WithWarnings(v.pauseWarnings(ctx, r)...)
-}
-
-// pauseWarnings returns a warning for a paused topology that the provider has no permission to read.
-func (v *topologyValidator) pauseWarnings(ctx context.Context, r admission.Request) []string {
-	t := &metav1.PartialObjectMetadata{}
-	if err := json.Unmarshal(r.Object.Raw, t); err != nil || !meta.IsPaused(t) {
-		return nil
-	}
-	if !kerrors.IsForbidden(v.reader.Get(ctx, client.ObjectKeyFromObject(t), t)) {
-		return nil
-	}
-	return []string{"crossplane.io/paused does not stop disruptions of these machines, because the provider lacks the ClusterRole " +
-		"ichor-topology-reader. The same annotation on the TalosCluster stops them"}
-}
-
-// validate rejects a topology that cannot produce a valid cluster, unless the stored topology has the same problem.
-func (v *topologyValidator) validate(ctx context.Context, r admission.Request) admission.Response {
 	now, before := &topology.TalosTopology{}, &topology.TalosTopology{}
 	if err := json.Unmarshal(r.Object.Raw, now); err != nil {
 		// The schema has validated all field types except durations.

@@ -27,6 +27,9 @@ spec:
     - jsonPath: .status.conditions[?(@.type=='Synced')].status
       name: SYNCED
       type: string
+    - jsonPath: .status.state
+      name: STATE
+      type: string
     - jsonPath: .spec.forProvider.controlPlane.count
       name: DECLARED
       type: integer
@@ -862,6 +865,11 @@ spec:
           status:
             description: A TalosClusterStatus represents the observed state of a TalosCluster.
             properties:
+              activity:
+                description: Activity names the work that is advancing, such as "Removing
+                  prod-cp-2". Other work can advance while the state is Blocked or
+                  Degraded.
+                type: string
               atProvider:
                 description: AtProvider is the observed state of the cluster.
                 properties:
@@ -1021,6 +1029,13 @@ spec:
                         format: int64
                         type: integer
                     type: object
+                  outOfService:
+                    description: OutOfService names the TalosMachines that are out
+                      of service.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: set
                   removal:
                     description: Removal is the progress of the teardown. It is set
                       only while the TalosCluster is being deleted.
@@ -1218,6 +1233,10 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              heartbeat:
+                description: Heartbeat is a Lease as namespace/name that the provider
+                  renews while it runs. The state is outdated if that Lease is.
+                type: string
               lastHandledReconcileAt:
                 description: |-
                   LastHandledReconcileAt holds the value of the most recent
@@ -1232,6 +1251,46 @@ spec:
                   it can not recover from without human intervention.
                 format: int64
                 type: integer
+              problems:
+                description: Problems lists up to 20 causes of the states Degraded,
+                  Blocked and Waiting, in that order.
+                items:
+                  description: A Problem is one cause of a state.
+                  properties:
+                    message:
+                      description: Message describes the cause and the next step.
+                      type: string
+                    object:
+                      description: Object is the affected object as kind/name.
+                      type: string
+                    others:
+                      description: Others is the number of further objects with the
+                        same reason that are not listed.
+                      type: integer
+                    reason:
+                      description: Reason is a reason from the reference of conditions.
+                      type: string
+                    since:
+                      description: Since is when the problem was first listed.
+                      format: date-time
+                      type: string
+                    state:
+                      description: State is Degraded, Blocked or Waiting.
+                      type: string
+                  required:
+                  - message
+                  - object
+                  - reason
+                  - since
+                  - state
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
+              state:
+                description: |-
+                  State is Healthy (all requested work is done), Changing (work is advancing), Waiting (work resumes without you), Blocked (work needs
+                  you) or Degraded (something has failed). It describes the generation in the condition Synced.
+                type: string
             type: object
         type: object
         x-kubernetes-validations:

@@ -47,6 +47,7 @@ spec:
       type: string
     - jsonPath: .status.conditions[?(@.type=='Removable')].reason
       name: REMOVABLE
+      priority: 1
       type: string
     - jsonPath: .status.conditions[?(@.type=='Removal')].reason
       name: REMOVAL
@@ -622,6 +623,11 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                     type: object
+                  outOfService:
+                    description: |-
+                      OutOfService takes the machine out of service for a repair. The provider drains its Node, and you can then turn it off. Rollouts
+                      continue without it. Remove the field to return the machine. Default: false.
+                    type: boolean
                   reset:
                     description: Reset configures which volumes are wiped when the
                       machine is removed.
@@ -829,6 +835,11 @@ spec:
                                 its PodDisruptionBudget. It is set only if a budget
                                 is the cause.
                               type: string
+                            permanent:
+                              description: Permanent is true if only a user can end
+                                the cause. Other causes may end when more pods become
+                                ready.
+                              type: boolean
                             pod:
                               description: Pod is the name of the protected pod. It
                                 is set only if a budget is the cause.
@@ -891,6 +902,11 @@ spec:
                         description: Kubelets is the newest Kubernetes version that
                           the kubelets of the cluster were allowed to run at the last
                           comparison.
+                        type: string
+                      lastInSync:
+                        description: LastInSync identifies the spec that an unreachable
+                          machine ran when it last responded. It is empty if a change
+                          was pending.
                         type: string
                       onlyAPIServer:
                         description: OnlyAPIServer is true if a change waits because
@@ -959,6 +975,11 @@ spec:
                       unmetCheck:
                         description: UnmetCheck describes the rollout check or preflight
                           check that the change waits for.
+                        type: string
+                      waitsFor:
+                        description: WaitsFor is the reason why the pending change
+                          cannot take its next step, such as DrainBlocked or the refusal
+                          of a guard.
                         type: string
                     type: object
                   cordoned:

@@ -377,6 +377,10 @@ spec:
                             PodDisruptionBudget. It is set only if a budget is the
                             cause.
                           type: string
+                        permanent:
+                          description: Permanent is true if only a user can end the
+                            cause. Other causes may end when more pods become ready.
+                          type: boolean
                         pod:
                           description: Pod is the name of the protected pod. It is
                             set only if a budget is the cause.

@@ -322,6 +322,11 @@ type Machine struct {
 	// +optional
 	Approved bool `json:"approved,omitempty"`
 
+	// OutOfService takes the machine out of service for a repair. The provider drains its Node, and you can then turn it off. Rollouts
+	// continue without it. Remove the field to return the machine. Default: false.
+	// +optional
+	OutOfService bool `json:"outOfService,omitempty"`
+
 	// Zone sets the topology.kubernetes.io/zone label of the machine's Node.
 	// +optional
 	// +kubebuilder:validation:MaxLength=63
@@ -372,6 +377,8 @@ type Machine struct {
 
 // A TalosTopologyStatus represents the observed state of a topology.
 type TalosTopologyStatus struct {
+	v1alpha1.Summary `json:",inline"`
+
 	// Cluster is the name of the TalosCluster, in the namespace of the topology or of its claim.
 	// +optional
 	Cluster string `json:"cluster,omitempty"`

@@ -74,11 +74,24 @@ func healthOf(f facts.Cluster) etcdHealth {
 		h.reason, h.message = reasons.EtcdDegraded, joinDetails(count, etcdProblems(f, is))
 		if isOnlyJoining(f, is) {
 			h.reason = reasons.MemberJoining
+		} else if is.Serving < is.Voters {
+			h.message += toleranceNotice(is)
 		}
 	default:
 		h.reason, h.message = reasons.EtcdAllHealthy, joinDetails(count, nil)
 	}
 	return h
+}
+
+// toleranceNotice returns how many more failures etcd tolerates, and the next step, as a message suffix.
+func toleranceNotice(h etcd.Health) string {
+	spare := ""
+	if n := h.Serving - etcd.Majority(h.Voters); n == 0 {
+		spare = ". Quorum holds, but one more failure loses it"
+	} else if n > 0 {
+		spare = fmt.Sprintf(". Quorum holds, and tolerates %d more failure", n)
+	}
+	return spare + ". Bring the failed voter back online, or replace its machine"
 }
 
 // unstartedSince returns when a learner that has not started was first observed, or nil for other members.

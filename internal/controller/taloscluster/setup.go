@@ -2,6 +2,7 @@ package taloscluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
@@ -50,7 +51,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		}
 		return true
 	})
-	r := newReconciler(hinted, o, conn, record)
+	r := newReconciler(summarizingManager{hinted, d.States}, o, conn, record)
 	if err := shard.CountStates(mgr, o.Options, o.Shard, &v1alpha1.TalosClusterList{}); err != nil {
 		return err
 	}
@@ -70,7 +71,10 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	if err != nil {
 		return fmt.Errorf("cannot set up the TalosCluster controller: %w", err)
 	}
-	return setupJobs(mgr, o, d, conn.with)
+	return errors.Join(
+		d.States.WatchMachines(mgr, o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosCluster{}, o.ForControllerRuntime())),
+		setupJobs(mgr, o, d, conn.with),
+	)
 }
 
 func newReconciler(mgr ctrl.Manager, o wiring.Options, conn *connector, record event.Recorder) *managed.Reconciler {

@@ -39,7 +39,12 @@ func setObservation(c *v1alpha1.TalosCluster, f facts.Cluster, h etcdHealth, app
 	o.Etcd = v1alpha1.EtcdObservation{Leader: h.leader, Term: h.term, Members: h.members}
 	o.Versions.Talos, o.Versions.Kubernetes = upgrade.Observed(f.Machines)
 	o.Snapshot, _ = c.LastSnapshot() // The next snapshot replaces an unreadable record.
-	o.Removal = nil
+	o.Removal, o.OutOfService = nil, nil
+	for i := range f.Machines {
+		if m := &f.Machines[i]; m.OutOfService && m.Approved && !m.Deleting {
+			o.OutOfService = append(o.OutOfService, m.Name)
+		}
+	}
 	o.Disruption = nil
 	if lock != nil {
 		o.Disruption = &v1alpha1.DisruptionObservation{
@@ -55,7 +60,13 @@ func setObservation(c *v1alpha1.TalosCluster, f facts.Cluster, h etcdHealth, app
 
 // recordClusterMetrics exports the etcd and lock metrics.
 func recordClusterMetrics(c *v1alpha1.TalosCluster, h etcdHealth, lock *clusterlock.Info, now time.Time) {
-	metrics.Voters(c.GetNamespace(), c.GetName(), h.voters, h.healthy)
+	absent := 0
+	for _, m := range h.members {
+		if !m.Learner && m.Healthy != "yes" && slices.Contains(c.Status.AtProvider.OutOfService, m.Machine) {
+			absent++
+		}
+	}
+	metrics.Voters(c.GetNamespace(), c.GetName(), h.voters, h.healthy, absent)
 	metrics.EtcdUnreachable(c.GetNamespace(), c.GetName(), h.reason == reasons.EtcdUnknown)
 	metrics.EtcdSplit(c.GetNamespace(), c.GetName(), h.reason == reasons.EtcdSplit)
 	recordLockMetric(c, lock, now)
@@ -158,18 +169,13 @@ func (e *external) setConditions(c *v1alpha1.TalosCluster, all ...xpv2.Condition
 	}
 }
 
-// progressReasons are the reasons of conditions that are false during a normal bring-up or rollout.
-var progressReasons = []xpv2.ConditionReason{
-	reasons.AwaitingControlPlanes, reasons.Bootstrapping, reasons.EtcdNotBootstrapped, reasons.MemberJoining, reasons.RollingOut,
-	reasons.UpdatingManifests,
-}
-
 // eventType returns Warning for a condition that is not true, unless the condition reports progress. An unsaved PKI is also a warning.
 func eventType(c xpv2.Condition) event.Type {
 	if c.Reason == reasons.PKINotSaved {
 		return event.TypeWarning
 	}
-	if c.Status == corev1.ConditionTrue || c.Type == v1alpha1.TypeTransitioning || slices.Contains(progressReasons, c.Reason) {
+	isNormal := reasons.ClassOf(c.Reason).IsProgress() || c.Reason == reasons.AwaitingControlPlanes
+	if c.Status == corev1.ConditionTrue || c.Type == v1alpha1.TypeTransitioning || isNormal {
 		return event.TypeNormal
 	}
 	return event.TypeWarning

@@ -133,6 +133,7 @@ func TestConditionsOfStartingCluster(t *testing.T) {
 }
 
 func TestConditions(t *testing.T) {
+	const noSpare, repair = ". Quorum holds, but one more failure loses it", ". Bring the failed voter back online, or replace its machine"
 	type want struct {
 		Ready, EtcdHealthy, Transitioning xpv2.ConditionReason
 		Message                           string // of EtcdHealthy
@@ -165,7 +166,7 @@ func TestConditions(t *testing.T) {
 			facts:  controlPlanes(3, silent(2)),
 			want: want{
 				Ready: xpv2.ReasonAvailable, EtcdHealthy: reasons.EtcdDegraded, Transitioning: reasons.StableControlPlaneCount,
-				Message: "2 of 3 voters are healthy; cp-3 does not respond", Voters: 3, Healthy: 2, Leader: "cp-1",
+				Message: "2 of 3 voters are healthy; cp-3 does not respond" + noSpare + repair, Voters: 3, Healthy: 2, Leader: "cp-1",
 			},
 		},
 		"TwoSilent": {
@@ -173,7 +174,7 @@ func TestConditions(t *testing.T) {
 			facts:  controlPlanes(3, silent(1), silent(2)),
 			want: want{
 				Ready: reasons.AwaitingMembers, EtcdHealthy: reasons.EtcdDegraded, Transitioning: reasons.StableControlPlaneCount,
-				Message: "1 of 3 voters are healthy; cp-2 does not respond, cp-3 does not respond", Voters: 3, Healthy: 1, Leader: "cp-1",
+				Message: "1 of 3 voters are healthy; cp-2 does not respond, cp-3 does not respond" + repair, Voters: 3, Healthy: 1, Leader: "cp-1",
 			},
 		},
 		"QuorumLost": {
@@ -251,7 +252,7 @@ func TestConditions(t *testing.T) {
 			facts:  controlPlanes(3, joining(time.Minute), unclaimedVoter("Preparing")),
 			want: want{
 				Ready: xpv2.ReasonAvailable, EtcdHealthy: reasons.EtcdDegraded, Transitioning: reasons.StableControlPlaneCount,
-				Message: "2 of 3 voters are healthy; member a3, which belongs to no TalosMachine, does not respond",
+				Message: "2 of 3 voters are healthy; member a3, which belongs to no TalosMachine, does not respond" + noSpare + repair,
 				Voters:  3, Healthy: 2, Leader: "cp-1",
 			},
 		},
@@ -304,7 +305,7 @@ func TestConditions(t *testing.T) {
 				Ready:         xpv2.ReasonAvailable,
 				EtcdHealthy:   reasons.EtcdDegraded,
 				Transitioning: reasons.EvenControlPlaneCount,
-				Message:       "2 of 3 voters are healthy; member a3, which belongs to no TalosMachine, does not respond",
+				Message:       "2 of 3 voters are healthy; member a3, which belongs to no TalosMachine, does not respond" + noSpare + repair,
 				Voters:        3,
 				Healthy:       2,
 				Leader:        "cp-1",

@@ -89,7 +89,7 @@ var notReady = map[readyPhase]struct {
 // report sets the conditions from the observation and from the error of Observe.
 func (e *external) report(mg *v1alpha1.TalosMachine, err error) {
 	o := &e.observed
-	mg.Status.AtProvider.BlockedDrain = nil
+	mg.Status.AtProvider.BlockedDrain, mg.Status.AtProvider.Config.WaitsFor = nil, ""
 	switch {
 	case o.phase == phaseRemoved:
 		e.marker.markRemoved(mg)
@@ -105,6 +105,9 @@ func (e *external) report(mg *v1alpha1.TalosMachine, err error) {
 	}
 	markPhase(mg, o.phase, o.detail)
 	markError(mg, err)
+	if p := mg.Spec.ForProvider; p.OutOfService && p.Approved && !mg.IsLeaving() {
+		status.SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.OutOfService, "The condition InService has the details")
+	}
 }
 
 func markPhase(mg *v1alpha1.TalosMachine, p readyPhase, detail string) {

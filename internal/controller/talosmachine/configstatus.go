@@ -3,7 +3,6 @@ package talosmachine
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
@@ -26,9 +25,7 @@ func (e *external) setDriftStatus(mg *v1alpha1.TalosMachine) {
 		c.ClusterGeneration = 0 // The machine was not compared, so the rollout must not count it as up to date.
 	}
 	c.Kubelets, c.Rotation = annotations[v1alpha1.AnnotationKubelets], annotations[v1alpha1.AnnotationRotation]
-	if mg.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
-		c.PatchVersions = string(e.observed.drift.Config.PatchVersions)
-	}
+	c.PatchVersions, c.LastInSync = string(e.observed.drift.Config.PatchVersions), ""
 	c.Origin = cmp.Or(e.observed.drift.Origin, c.Origin)
 	if contract, known := e.observed.drift.Contract.Get(); known {
 		c.Contract = contract
@@ -147,6 +144,7 @@ func (v configWorkflow) report(o step.Outcome) {
 	if o.Observed.Source == facts.Survey {
 		v.mg.Status.AtProvider.Config.OnlyAPIServer = o.Reason == reasons.WaitingForAPIServer
 	}
+	v.mg.Status.AtProvider.Config.WaitsFor = string(o.Reason)
 	switch o.Result {
 	case step.Acted:
 		v.reportStep(o)
@@ -205,20 +203,19 @@ func (v configWorkflow) markNotApplied(reason, message string) {
 	status.SetCondition(v.mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, xpv2.ConditionReason(reason), message)
 }
 
-// clusterWaitReasons are the reasons for which a machine waits although it is ready to be changed.
-var clusterWaitReasons = []reasons.Reason{
-	reasons.WaitingForLock, reasons.WaitingForTurn, reasons.RolloutPaused, reasons.OutsideWindow, reasons.CheckUnmet,
-	reasons.Held, reasons.ClusterTransitioning, reasons.NamespaceTerminating, reasons.RolloutStopped, reasons.AwaitingReplacement,
+// isExternal reports whether a machine waits although it is ready to be changed.
+func isExternal(c reasons.Class) bool {
+	return c == reasons.Queued || c == reasons.Waiting || c == reasons.Paused || c == reasons.Blocked
 }
 
 // waitReason returns the condition reason for a wait: the external cause if there is one, and otherwise the pending change.
 func (v configWorkflow) waitReason(o step.Outcome) string {
 	switch {
+	case o.Reason == reasons.DrainBlocked:
+		return reasons.DrainBlocked
 	case v.observed.cordoned:
 		return reasons.Rebooting
-	case o.Reason == reasons.DrainBlocked:
-		return reasons.NeedsReboot
-	case o.Reason == reasons.ImageUnavailable, o.Reason == reasons.WaitingForSnapshot, slices.Contains(clusterWaitReasons, o.Reason):
+	case o.Reason == reasons.ImageUnavailable, o.Reason == reasons.WaitingForSnapshot, isExternal(reasons.ClassOf(o.Reason)):
 		return string(o.Reason)
 	}
 	return v.pendingReason()

@@ -5,6 +5,7 @@
 package talosmachine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,8 +68,10 @@ type external struct {
 // Observe changes no machine. An unreachable machine is an error, never a missing resource.
 func (e *external) Observe(ctx context.Context, mg *v1alpha1.TalosMachine) (managed.ExternalObservation, error) {
 	e.before = slices.Clone(mg.Status.Conditions)
+	e.watches.Machines.StopProbe(mg.GetUID())
 	err := e.observe(ctx, mg)
-	e.report(mg, err)
+	e.report(mg, cmp.Or(err, e.observed.tolerated))
+	defer e.stampConditions(mg)
 	if e.markUnprovenReplacement(ctx, mg); err != nil {
 		return managed.ExternalObservation{}, err
 	}
@@ -90,7 +93,7 @@ func (e *external) Create(ctx context.Context, mg *v1alpha1.TalosMachine) (manag
 
 // Update runs the action that Observe has selected.
 func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (_ managed.ExternalUpdate, err error) {
-	defer status.KeepTransitionTimes(mg, e.before)
+	defer e.stampConditions(mg)
 	switch e.observed.action {
 	case noAction:
 	case actionInstall:
@@ -107,6 +110,10 @@ func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (_ man
 	case actionRecordKeys:
 		e.requeueSoon(mg)
 		err = e.actor.RecordKeyFailure(ctx, mg, e.observed.hasKeyFailure)
+	case actionTakeOut:
+		err = e.run(ctx, mg, e.newWork(mg, purposeService), serviceWorkflow{e, mg})
+	case actionReturn:
+		err = e.returnToService(ctx, mg)
 	case actionRemove:
 		err = e.remove(ctx, mg)
 	case actionCancelRemoval:
@@ -119,7 +126,12 @@ func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (_ man
 
 // Delete advances the removal by one step.
 func (e *external) Delete(ctx context.Context, mg *v1alpha1.TalosMachine) (managed.ExternalDelete, error) {
+	defer e.stampConditions(mg)
 	return managed.ExternalDelete{}, e.remove(ctx, mg)
+}
+
+func (e *external) stampConditions(mg *v1alpha1.TalosMachine) {
+	status.SetTransitionTimes(mg, e.before, e.marker.clock.Now())
 }
 
 // Disconnect does nothing, because connections are pooled.

@@ -78,6 +78,8 @@ func (e *external) reportUnreachable(mg *v1alpha1.TalosMachine, cached facts.Clu
 	} else {
 		status.SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, conditions.Sentence(err))
 	}
-	status.MarkUnreachable(mg, err) // This comes last, because the cached facts may be from a time when the machine responded.
+	m, _ := cached.Machine(idOf(mg))
+	node, _ := m.Node.Get()
+	status.MarkUnreachable(mg, node, err) // This comes last, because the cached facts may be from a time when the machine responded.
 	return false
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
@@ -18,6 +19,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/rollout"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/identify"
+	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/survey/drift"
@@ -35,6 +37,8 @@ const (
 	actionReconfigure
 	// actionRecordKeys records that the failure of the last key of STATE has started or ended.
 	actionRecordKeys
+	actionTakeOut
+	actionReturn
 	actionRemove
 	actionCancelRemoval
 	// actionReleaseLock releases a lock that a crash has left behind after a completed removal.
@@ -58,6 +62,10 @@ type observation struct {
 	lockedSince time.Time
 	// operated is true while an operation holds the cluster lock. The operation is then responsible for a cordon.
 	operated bool
+	// mayBeStopped is true if that operation may have stopped this machine.
+	mayBeStopped bool
+	// tolerated is an error of a machine that is out of service, which is reported but does not fail the reconcile.
+	tolerated error
 
 	// The remaining fields describe a configured machine.
 
@@ -115,7 +123,7 @@ func (e *external) observeUnapproved(ctx context.Context, mg *v1alpha1.TalosMach
 	}
 	o, err := e.clients.Look(ctx, mg)
 	if err != nil {
-		status.MarkUnreachable(mg, err)
+		status.MarkUnreachable(mg, facts.Node{}, err)
 		return nil
 	}
 	status.SetLive(mg, e.cluster, o)
@@ -140,12 +148,27 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 		e.requeueAfterWait(mg) // Poll a change in progress at the wait interval, especially during its reboot.
 	}
 	e.observed.operated = lock != nil && !lock.Expired && lock.Holder.Kind == v1alpha1.TalosOperationKind
-	err = e.observeMachine(ctx, mg)
+	e.observed.mayBeStopped = e.observed.operated && mayStop(lock, mg)
+	if err = e.observeMachine(ctx, mg); mg.Spec.ForProvider.OutOfService {
+		e.observed.tolerated, err = err, nil
+		e.observeOutOfService(ctx, mg)
+	} else {
+		e.observeReturn(mg, err != nil)
+	}
 	if e.observed.action != noAction || !lock.IsWaiting(holderOf(mg, purposeConfig)) {
 		return err
 	}
 	// An abandoned request blocks all other work for five minutes, and Update does not run for a machine that is off.
 	return cmp.Or(err, e.locks.Withdraw(ctx, clusterOf(mg), holderOf(mg, purposeConfig)))
+}
+
+// mayStop reports whether the operation that holds the lock may have stopped a machine. Only a worker is named in its holder.
+func mayStop(lock *clusterlock.Info, mg *v1alpha1.TalosMachine) bool {
+	return slices.ContainsFunc(append([]clusterlock.Info{*lock}, lock.Others...), func(held clusterlock.Info) bool {
+		h := held.Holder
+		isTarget := h.Part == mg.GetUID() || (h.Part == "" && mg.Spec.ForProvider.Role == v1alpha1.RoleControlPlane)
+		return isTarget && slices.Contains([]step.Step{step.Reboot, step.Shutdown, step.Rollback, step.Reset}, step.Step(h.Purpose))
+	})
 }
 
 func (e *external) observeMachine(ctx context.Context, mg *v1alpha1.TalosMachine) error {
@@ -232,6 +255,13 @@ func (e *external) cachedFacts(ctx context.Context, mg *v1alpha1.TalosMachine, f
 func (e *external) observeUnreachable(ctx context.Context, mg *v1alpha1.TalosMachine, cause error) (err error) {
 	f, _ := e.cache.Cluster(ctx, clusterOf(mg), 0) // The machine's own error matters more.
 	f = f.WithMachine(idOf(mg), func(m *facts.Machine) { e.cache.RefreshNode(clusterOf(mg), m, mg) })
+	if class := talos.ClassOf(cause); !mg.Spec.ForProvider.OutOfService && (class == talos.Unreachable || class == talos.Timeout) {
+		api := e.clients.Machine(mg.Spec.ForProvider.Address)
+		e.watches.Machines.AwaitReturn(mg, func(ctx context.Context) error { //nolint:contextcheck // The probe outlives the reconcile.
+			_, err := api.System(ctx)
+			return err
+		})
+	}
 	switch expected := e.reportUnreachable(mg, e.withLocalVolumes(ctx, mg, f), cause); {
 	case e.observed.locked: // The change may be the cause. Update keeps the lock, so that no other machine is changed meanwhile.
 		e.observed.drift.Config, err = e.drift.LastChange(mg, e.clients.Drain())
@@ -239,6 +269,8 @@ func (e *external) observeUnreachable(ctx context.Context, mg *v1alpha1.TalosMac
 		e.observed.cordoned = mg.Status.AtProvider.Cordoned
 	case expected:
 		e.pollIfJoining(mg)
+	case e.observed.mayBeStopped:
+		e.requeueAfterWait(mg)
 	default:
 		if meta.GetExternalName(mg) == "" { // A new VM reports its address before Talos accepts connections.
 			e.pollIfJoining(mg)

@@ -176,7 +176,7 @@ func TestBlockedDrainOfARebootWaits(t *testing.T) {
 			t.Errorf("a blocked drain is asked for again after %+v, want %s", res, pass)
 		}
 		c := b.condition("cp-2", v1alpha1.TypeConfigApplied)
-		if c.Reason != reasons.Rebooting || !strings.Contains(c.Message, `"tight"`) || !strings.Contains(c.Message, "apps/db-0") {
+		if c.Reason != reasons.DrainBlocked || !strings.Contains(c.Message, `"tight"`) || !strings.Contains(c.Message, "apps/db-0") {
 			t.Errorf("the condition does not name pod and budget: %+v", c)
 		}
 		if synced := b.condition("cp-2", xpv2.TypeSynced); synced.Status != corev1.ConditionTrue {

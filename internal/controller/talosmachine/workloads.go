@@ -55,7 +55,6 @@ func (e *external) markUnprovenReplacement(ctx context.Context, mg *v1alpha1.Tal
 	}
 	if message != "" {
 		status.SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, message)
-		status.KeepTransitionTimes(mg, e.before)
 		e.requeueAfterWait(mg)
 	}
 }

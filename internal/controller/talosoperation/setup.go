@@ -68,7 +68,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	if err != nil {
 		return fmt.Errorf("cannot set up the %s controller: %w", v1alpha1.TalosOperationKind, err)
 	}
-	return nil
+	return d.States.WatchOperations(mgr, o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosCluster{}, o.ForControllerRuntime()))
 }
 
 // operationsForMachine maps a TalosMachine to the unfinished operations of its cluster, which may be waiting for the control plane count

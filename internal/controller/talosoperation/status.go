@@ -1,6 +1,7 @@
 package talosoperation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,7 +55,9 @@ type report struct {
 	reason  xpv2.ConditionReason
 	message string
 	refusal *guard.Refusal
-	drain   *v1alpha1.BlockedDrain
+	// obstacle is a wait for something other than the progress of requested work.
+	obstacle *guard.Refusal
+	drain    *v1alpha1.BlockedDrain
 	// soon is true if the next step may be possible immediately.
 	soon bool
 }
@@ -87,6 +90,8 @@ func (p *reconcileState) newReport(machine string, o step.Outcome, err error) (r
 		r.reason = reasons.LockHeld
 	case o.Reason == reasons.ClusterTransitioning:
 		r.reason = reasons.ClusterTransitioning
+	case reasons.ClassOf(o.Reason) >= reasons.Waiting:
+		r.obstacle = &guard.Refusal{Reason: o.Reason, Message: o.Message}
 	}
 	return r, nil
 }
@@ -107,7 +112,8 @@ func (p *reconcileState) applyReports(all ...report) reconcile.Result {
 	var names []string
 	for _, r := range all {
 		names = append(names, r.machine)
-		if (shown.refusal == nil && r.refusal != nil) || (shown.reason == "" && r.reason == reasons.StepFailed) {
+		if (cmp.Or(shown.refusal, shown.obstacle) == nil && r.obstacle != nil) || (shown.refusal == nil && r.refusal != nil) ||
+			(shown.reason == "" && r.reason == reasons.StepFailed) {
 			shown = r
 		}
 		if r.soon {
@@ -118,7 +124,7 @@ func (p *reconcileState) applyReports(all ...report) reconcile.Result {
 		shown.message = fmt.Sprintf("%d workers are in progress: %s. %s", len(all), step.Summarize(names), shown.message)
 	}
 	p.op.Status.BlockedDrain = shown.drain
-	if p.markPlanned(shown.refusal); paused {
+	if p.markPlanned(cmp.Or(shown.refusal, shown.obstacle)); paused {
 		p.setPhase(v1alpha1.OperationPaused, shown.reason, shown.message)
 	} else {
 		p.markRunning(shown.message)

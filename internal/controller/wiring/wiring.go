@@ -16,6 +16,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/controller/clusterstate"
 	"github.com/maesh/provider-ichor/internal/controller/idle"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
@@ -42,6 +43,8 @@ type Options struct {
 	Pool *talos.Pool
 	// ManagementCA has the PEM certificates that verify the API server of the management cluster. They identify a self-managed cluster.
 	ManagementCA []byte
+	// Heartbeat names the Lease that this process renews, as namespace/name. It may be empty.
+	Heartbeat string
 }
 
 // Dependencies are built once for each manager, so that all controllers use the same caches and locks.
@@ -51,6 +54,7 @@ type Dependencies struct {
 	Open      Opener
 	Idle      *idle.Poller
 	Snapshots StoreOpener
+	States    *clusterstate.Publisher
 }
 
 // A StoreOpener opens the snapshot store of a cluster.

@@ -206,22 +206,22 @@ func (h change) waitForUnreachable() step.Decision {
 	node, _ := h.Machine.Node.Get()
 	if h.c.Last.IsOpenUpgrade() && h.c.Last.Phase != phase.Withdrawing && (node.OwnCordon || h.c.Underway) {
 		// A boot menu selection lasts for one boot. Without a rollback, the next installation would overwrite the working version.
-		return h.Wait(reboot.WaitingForReboot, "%s was rebooted into Talos %s and is not reachable yet (%s). Waiting until it is "+
+		return h.Wait(reasons.WaitingForReboot, "%s was rebooted into Talos %s and is not reachable yet (%s). Waiting until it is "+
 			"reachable. If it stays unreachable, check its console, choose the previous version in its boot menu, and keep that version "+
 			"with talosctl rollback%s. No other machine is changed in the meantime",
 			h.Machine.Name, h.c.Last.Talos, h.Machine.Live.Why(), rollbackCaveat(h.Machine.Role))
 	}
 	if node.OwnCordon {
-		return h.Wait(reboot.WaitingForReboot, "%s was rebooted and is not reachable yet (%s). Waiting until it is reachable. If it "+
+		return h.Wait(reasons.WaitingForReboot, "%s was rebooted and is not reachable yet (%s). Waiting until it is reachable. If it "+
 			"stays unreachable, check its console", h.Machine.Name, h.Machine.Live.Why())
 	}
 	if h.c.Timer == TryRunning {
-		return h.Wait(reboot.WaitingForMachine, "%s has been unreachable since its new configuration was applied in try mode (%s). No "+
+		return h.Wait(reasons.WaitingForMachine, "%s has been unreachable since its new configuration was applied in try mode (%s). No "+
 			"other machine is changed. Resumes automatically when Talos reverts the configuration, which takes a few minutes",
 			h.Machine.Name, h.Machine.Live.Why())
 	}
 	if h.c.Underway {
-		return h.Wait(reboot.WaitingForMachine, "%s has been unreachable since its new configuration was applied (%s). No other machine "+
+		return h.Wait(reasons.WaitingForMachine, "%s has been unreachable since its new configuration was applied (%s). No other machine "+
 			"is changed until it is healthy. Check its console and power-cycle it. If it stays unreachable, correct the spec. Then reset "+
 			"the machine from another boot medium, and set the annotation ichor.maesh.dev/rejoin to the value in the Ready condition. Or "+
 			"remove the machine", h.Machine.Name, h.Machine.Live.Why())
@@ -273,7 +273,7 @@ func (h change) awaitRevert() step.Decision {
 	if h.c.Undo != ByTalos {
 		return nil
 	}
-	return h.Wait(reboot.WaitingForMachine, "%s runs an unconfirmed configuration in try mode, "+
+	return h.Wait(reasons.WaitingForMachine, "%s runs an unconfirmed configuration in try mode, "+
 		"and its previous configuration cannot be read. Waiting until Talos reverts the try, which takes a few minutes", h.Machine.Name)
 }
 

@@ -6,7 +6,6 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
-	"github.com/maesh/provider-ichor/internal/decide/reboot"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/volume"
 )
@@ -121,7 +120,7 @@ func (h change) verifyChangedKeys() step.Decision {
 func (h change) openWithRunningKeys(v volume.Format) step.Decision {
 	switch opened := h.c.wasOpenedWithRunningKeys(v); {
 	case opened && v.Closed && v.Failure == "":
-		return h.Wait(reboot.WaitingForMachine, "Waiting until Talos has opened volume %s on %s. If it stays closed, check its "+
+		return h.Wait(reasons.WaitingForMachine, "Waiting until Talos has opened volume %s on %s. If it stays closed, check its "+
 			"status: talosctl get volumestatus %[1]s", v.Name, h.Machine.Name)
 	case opened:
 		return nil

@@ -123,6 +123,8 @@ type RolloutPolicy struct {
 	Paused string
 	// Suspended names the object whose crossplane.io/paused annotation stops new disruptions, such as "TalosCluster prod", or is empty.
 	Suspended string
+	// PauseUnknown names the topology or claim that the provider may not read, or is empty.
+	PauseUnknown string
 	// WindowClosed explains that changes are outside their maintenance window, or is empty. Other disruptions may still start.
 	WindowClosed string
 	// UnmetCheck describes the rollout check that prevents a change from starting, or is empty. Other disruptions may still start.
@@ -194,7 +196,9 @@ type Config struct {
 	Unreachable bool
 	// Contract is the Talos version for which the configuration was generated. It is empty if it was not determined.
 	Contract string
-	// Frozen is true if the TalosMachine is paused or does not allow updates.
+	// WasInSync is true if the machine is unreachable, and ran the current spec when it last responded.
+	WasInSync bool
+	// Frozen is true if the TalosMachine is paused, is out of service or does not allow updates.
 	Frozen bool
 }
 

@@ -50,6 +50,8 @@ type Declared struct {
 	// Approved, Deleting and AllowDelete are read from the TalosMachine. They report that the machine may be configured, that its removal
 	// is requested, and that a user has allowed the deletion.
 	Approved, Deleting, AllowDelete bool
+	// OutOfService is true if a user has taken the machine out of service, so that it may be turned off at any time.
+	OutOfService bool
 	// Uncommitted is true until the TalosMachine is deleted. A removal then takes no irreversible step.
 	Uncommitted bool
 	// UUID is the pinned SMBIOS UUID, either from the spec or observed when the machine was first configured. It is empty if the spec has no

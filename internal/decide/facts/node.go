@@ -14,6 +14,10 @@ type Node struct {
 	MachineID string
 	// ReportsNotReady is true if the kubelet itself set the Ready condition to False, for example because no CNI is installed.
 	ReportsNotReady bool
+	// LacksNetwork is true if the kubelet gives a missing pod network as the cause.
+	LacksNetwork bool
+	// Service is the mark of a Node whose machine was taken out of service. Its cordon does not count as OwnCordon.
+	Service Service
 	// NotReadySince is when the Ready condition last changed, if it is not true. It is zero if that time is unknown.
 	NotReadySince time.Time
 	// KubeletVersion is the running kubelet version, with the leading v.
@@ -43,6 +47,22 @@ type Node struct {
 	// BootedAt is when the machine booted. It is read only with DaemonSets.
 	BootedAt time.Time
 }
+
+// A Service is the mark on the Node of a machine that is out of service. It is stored in an annotation.
+type Service string
+
+// Marks of a Node.
+const (
+	// InService means that the Node has no mark.
+	InService Service = ""
+	// CordonedOut means that the Node could not be drained, because its kubelet was down.
+	CordonedOut Service = "cordoned"
+	// DrainedOut means that the Node was drained.
+	DrainedOut Service = "drained"
+)
+
+// HasKubelet reports whether the kubelet updates the Node.
+func (n Node) HasKubelet() bool { return n.Ready || n.ReportsNotReady }
 
 // TakesPods reports whether the Node of a machine is known to be Ready and schedulable, and its removal has not started.
 func (m Machine) TakesPods() bool {

@@ -76,6 +76,10 @@ var gates = []gate{
 		message: "%[2]s is paused, so no new disruption starts. Remove its crossplane.io/paused annotation",
 	},
 	{
+		stops: Change | Disruption, reason: reasons.RolloutPaused, cause: func(p state) string { return p.PauseUnknown },
+		message: "%[2]s may be paused, and the provider has no permission to read it. Create the objects in topology-reader.yaml of the release",
+	},
+	{
 		stops:  ChangeInService,
 		reason: reasons.OutsideWindow,
 		cause:  func(p state) string { return p.WindowClosed },

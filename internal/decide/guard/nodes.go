@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
 
@@ -29,4 +30,10 @@ func nodeRemediation(m facts.Machine) string {
 			"Node: kubectl delete node <name>", strings.Join(m.LeftoverNodes, ", "))
 	}
 	return nextStep
+}
+
+// OutOfService returns the refusal of work that cannot continue without a machine that is out of service.
+func OutOfService(m facts.Machine) *Refusal {
+	return Refuse(reasons.NotRolledOut, "Remove its spec.forProvider.outOfService when it is repaired",
+		"%s is out of service, and would not work again after this step", m.Name)
 }

@@ -364,7 +364,16 @@ func (g quorumState) countAfter() (voters, up int) {
 
 // isHealthy reports whether a member has reported itself healthy. It is false for an unreachable member.
 func (g quorumState) isHealthy(id facts.MemberID) bool {
-	return slices.ContainsFunc(g.views, func(v facts.View) bool { return v.Self == id && facts.Is(v.Healthy, true) })
+	return !g.isOutOfService(id) && slices.ContainsFunc(g.views, func(v facts.View) bool { return v.Self == id && facts.Is(v.Healthy, true) })
+}
+
+// isOutOfService reports whether another member may be turned off at any time. A teardown removes that member too.
+func (g quorumState) isOutOfService(id facts.MemberID) bool {
+	if id == g.victim.ID || g.f.Teardown {
+		return false
+	}
+	owner, _ := etcd.Owner(g.f, id)
+	return owner.OutOfService
 }
 
 // unhealthyVoters returns the names of the other voters that are not known to be healthy.
@@ -372,7 +381,11 @@ func (g quorumState) unhealthyVoters() []string {
 	var names []string
 	for _, e := range g.members {
 		if e.ID != g.victim.ID && !e.Learner && !g.isHealthy(e.ID) {
-			names = append(names, g.memberName(e.ID))
+			name := g.memberName(e.ID)
+			if g.isOutOfService(e.ID) {
+				name += " (out of service)"
+			}
+			names = append(names, name)
 		}
 	}
 	slices.Sort(names)

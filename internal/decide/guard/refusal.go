@@ -2,6 +2,7 @@ package guard
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -34,7 +35,7 @@ func (r *Refusal) OrOrphan(m facts.Machine, advice string) *Refusal {
 }
 
 // Error returns the message followed by the next step.
-func (r *Refusal) Error() string { return r.Message + ". " + r.NextStep + "." }
+func (r *Refusal) Error() string { return strings.TrimSuffix(r.Message+". "+r.NextStep, ". ") + "." }
 
 // Refuse returns a Refusal with the given reason, next step and formatted message.
 func Refuse(r reasons.Reason, nextStep, format string, args ...any) *Refusal {

@@ -25,6 +25,9 @@ func TestUnknown(t *testing.T) {
 			"Peer": func(in input) fixture.Result {
 				return fixture.Decided(step.Refuse{Refusal: guard.Peer(in.Cluster, in.Target)})
 			},
+			"OutOfService": func(in input) fixture.Result {
+				return fixture.Decided(step.Refuse{Refusal: guard.OutOfService(in.Machine())})
+			},
 			"Identity":       guarded(guard.Identity),
 			"Leave":          guarded(guard.Leave),
 			"Reboot":         guarded(guard.Reboot),

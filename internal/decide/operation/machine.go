@@ -211,7 +211,7 @@ func (h machineRun) next() step.Decision {
 // determines which volumes a reset wipes.
 func (h machineRun) awaitTalosVersion() step.Decision {
 	if talos := h.Live.TalosVersion; (h.o.Down == step.Rollback || h.o.Down == step.Reset) && !talos.IsKnown() {
-		return h.Wait(reboot.WaitingForMachine, "The Talos version of %s cannot be read (%s). Waiting until it can be read. If this "+
+		return h.Wait(reasons.WaitingForMachine, "The Talos version of %s cannot be read (%s). Waiting until it can be read. If this "+
 			"persists, check the machine's console", h.Machine.Name, talos.Why())
 	}
 	return nil
@@ -263,7 +263,7 @@ func (h machineRun) defragment() step.Decision {
 	}
 	v, ok := h.Cluster.Etcd.ViewOf(h.Machine.ID)
 	if !ok {
-		return h.Wait(reboot.WaitingForMachine, "The etcd member on %s does not report its database usage. Waiting until it does. If "+
+		return h.Wait(reasons.WaitingForMachine, "The etcd member on %s does not report its database usage. Waiting until it does. If "+
 			"this persists, check its etcd service", h.Machine.Name)
 	}
 	if v.Unused <= v.Size/10 {
@@ -307,10 +307,10 @@ func (h machineRun) handleUnreachable() step.Decision {
 	case h.o.Down == step.Shutdown && ((known && !node.Ready) || h.isOnlyControlPlane()):
 		return nil
 	case h.o.Down == step.Shutdown:
-		return h.Wait(reboot.WaitingForReboot, "%s is no longer reachable. Waiting until its Node is NotReady. If the Node stays Ready, "+
+		return h.Wait(reasons.WaitingForReboot, "%s is no longer reachable. Waiting until its Node is NotReady. If the Node stays Ready, "+
 			"check the machine's console", h.Machine.Name)
 	}
-	return h.Wait(reboot.WaitingForReboot, "%s was rebooted and is not reachable yet (%s). Waiting until it is reachable. If it "+
+	return h.Wait(reasons.WaitingForReboot, "%s was rebooted and is not reachable yet (%s). Waiting until it is reachable. If it "+
 		"stays unreachable, check its console%s", h.Machine.Name, h.Machine.Live.Why(), replaceAdvice)
 }
 

@@ -9,7 +9,13 @@ import (
 )
 
 // A wait is the reason why a removal cannot start now.
-type wait struct{ reason, message string }
+type wait struct{ reason, message, cause string }
+
+// causedBy records the reason of the provider that a wait has copied.
+func (w *wait) causedBy(cause string) *wait {
+	w.cause = cause
+	return w
+}
 
 func waitFor(reason, format string, args ...any) *wait {
 	return &wait{reason: reason, message: fmt.Sprintf(format, args...)}
@@ -170,7 +176,7 @@ func (p *planning) awaitSettledCluster(m *Machine) *wait {
 	case !c.Ready.True():
 		return waitFor(ReasonAwaitingCluster, "the TalosCluster is not known to be ready%s", c.Ready.Suffix())
 	case c.Disruption != "" && (!m.Ready.False() || !slices.Contains(p.Removals, m.Name)):
-		return waitFor(ReasonAwaitingCluster, "another disruption is in progress: %s", c.Disruption)
+		return waitFor(ReasonAwaitingCluster, "another disruption is in progress: %s", c.Disruption).causedBy(reasons.WaitingForLock)
 	case p.awaitsOddCount(m):
 		return waitFor(ReasonAwaitingCluster, "the number of control planes is even. Finish the control plane change first%s",
 			c.Transitioning.Suffix())
@@ -192,9 +198,9 @@ func checkRemovable(m *Machine) *wait {
 	case r.True(), r.False() && r.Reason == reasons.NotAllowed:
 		return nil
 	case r.False() && (r.Reason == reasons.RolloutPaused || r.Reason == reasons.WaitingForWorkloads):
-		return waitFor(ReasonAwaitingCluster, "%s", r.Message)
+		return waitFor(ReasonAwaitingCluster, "%s", r.Message).causedBy(r.Reason)
 	case r.False():
-		return waitFor(ReasonRefused, "%s: %s", r.Reason, r.Message)
+		return waitFor(ReasonRefused, "%s: %s", r.Reason, r.Message).causedBy(r.Reason)
 	}
 	return waitFor(ReasonAwaitingVerdict, "its TalosMachine does not report yet whether it can be removed")
 }

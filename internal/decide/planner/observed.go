@@ -226,7 +226,8 @@ type Machine struct {
 	// HasVM is true for a machine from a class. PinnedUUID may be empty.
 	HasVM, Disposable bool
 	PinnedUUID        string
-	// Orphaned is true if deleting the TalosMachine does not remove the machine. Held is true if it has a hold or is paused.
+	// Orphaned is true if deleting the TalosMachine does not remove the machine. Held is true if it has a hold, is paused or is out
+	// of service.
 	Orphaned, Held bool
 	// Voteless is true for a control plane that is not an etcd voter, according to its status.
 	Voteless bool

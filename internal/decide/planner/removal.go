@@ -150,7 +150,7 @@ func (p *planning) waitsFor(leaving, m *Machine) bool {
 // others in request order. A blocked candidate does not delay the others.
 func (p *planning) selectRemoval(candidates []*Machine) Removal {
 	var waits []string
-	reason := ""
+	var first *wait
 	slices.SortStableFunc(candidates, func(a, b *Machine) int {
 		return cmp.Or(TrueFirst(a.Allowed, b.Allowed), TrueFirst(a.isDeadWorker(), b.isDeadWorker()))
 	})
@@ -159,9 +159,9 @@ func (p *planning) selectRemoval(candidates []*Machine) Removal {
 		if w == nil {
 			return p.advanceRemoval(m)
 		}
-		reason, waits = cmp.Or(reason, w.reason), append(waits, fmt.Sprintf("%s: %s", m.Name, w.message))
+		first, waits = cmp.Or(first, w), append(waits, fmt.Sprintf("%s: %s", m.Name, w.message))
 	}
-	return Removal{Step: Nothing, Reason: reason, Message: "Waiting to remove " + strings.Join(waits, "; ")}
+	return Removal{Step: Nothing, Reason: first.reason, Cause: first.cause, Message: "Waiting to remove " + strings.Join(waits, "; ")}
 }
 
 // advanceRemoval sets the allow-delete annotation first, and starts the removal once the provider has observed the annotation.

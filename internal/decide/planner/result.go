@@ -66,6 +66,8 @@ type Removal struct {
 	Step    Step
 	// Reason and Message describe the current action or wait.
 	Reason, Message string
+	// Cause is the reason of the provider that a wait has copied, or is empty.
+	Cause string
 }
 
 // Reasons of a Removal and a Problem. The topology API documents them under the same names.

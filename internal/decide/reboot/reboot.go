@@ -14,14 +14,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
-// Reasons for waiting on a machine. Conditions show the purpose of the disruption instead of these reasons.
-const (
-	// WaitingForReboot means that the machine is shutting down or booting.
-	WaitingForReboot reasons.Reason = "WaitingForReboot"
-	// WaitingForMachine means that the machine has booted but is not yet as healthy as it was before.
-	WaitingForMachine reasons.Reason = "WaitingForMachine"
-)
-
 // A Reboot decides the steps for the reboot of one reachable machine.
 type Reboot struct {
 	step.Target
@@ -79,11 +71,11 @@ func (r Reboot) waitForMachine() step.Decision {
 // WaitUntilStable waits while Talos is running another sequence on the machine, or while the control plane count is even.
 func (r Reboot) WaitUntilStable() step.Decision {
 	if r.Live.Stage == "rebooting" {
-		return r.Wait(WaitingForReboot, "%s is in stage %q. Waiting until it has booted, which can take 30 minutes if its pods do not "+
+		return r.Wait(reasons.WaitingForReboot, "%s is in stage %q. Waiting until it has booted, which can take 30 minutes if its pods do not "+
 			"terminate. If it takes longer, check its console and power-cycle it", r.Machine.Name, r.Live.Stage)
 	}
 	if r.Busy() {
-		return r.Wait(WaitingForReboot, "%s is in stage %q. Waiting until that stage ends. If the machine hangs, check its console",
+		return r.Wait(reasons.WaitingForReboot, "%s is in stage %q. Waiting until that stage ends. If the machine hangs, check its console",
 			r.Machine.Name, r.Live.Stage)
 	}
 	if n := r.Cluster.ApprovedControlPlanes(); n > 0 && n%2 == 0 && !r.Cluster.IsAwaited(r.Machine) {
@@ -139,7 +131,7 @@ func (r Reboot) waitForRunning() step.Decision {
 	if r.Live.Stage == "running" && (r.Live.Ready || (r.Live.AwaitsNode && node.Exists && !node.Ready)) {
 		return nil
 	}
-	return r.Wait(WaitingForMachine, "%s is in stage %q. Waiting until it is ready. If it hangs, check its console%s",
+	return r.Wait(reasons.WaitingForMachine, "%s is in stage %q. Waiting until it is ready. If it hangs, check its console%s",
 		r.Machine.Name, r.Live.Stage, r.Advice)
 }
 
@@ -149,7 +141,7 @@ func (r Reboot) waitForVoter() step.Decision {
 	if votes || r.Etcd.State == etcd.Absent {
 		return nil
 	}
-	return r.Wait(WaitingForMachine, "Waiting until %s is a healthy etcd voter. If it stays unhealthy, check its etcd service%s",
+	return r.Wait(reasons.WaitingForMachine, "Waiting until %s is a healthy etcd voter. If it stays unhealthy, check its etcd service%s",
 		r.Machine.Name, r.Advice)
 }
 
@@ -163,7 +155,7 @@ func (r Reboot) waitForAPIServer() step.Decision {
 	if problem == "" {
 		return nil
 	}
-	return r.Wait(WaitingForMachine, "%s is not serving the Kubernetes API yet: %s. Waiting until it is available. If it stays "+
+	return r.Wait(reasons.WaitingForMachine, "%s is not serving the Kubernetes API yet: %s. Waiting until it is available. If it stays "+
 		"unavailable, check the logs of its static pods%s", r.Machine.Name, problem, r.Advice)
 }
 
@@ -177,9 +169,9 @@ func (r Reboot) waitForNodeReady() step.Decision {
 	case !known:
 		return r.WaitForNode()
 	case node.Exists && !r.Machine.Readiness().Meets(r.NodeBefore):
-		return r.Wait(WaitingForMachine, "Waiting until Node %s is Ready. If it stays NotReady, check its kubelet%s", node.Name, r.Advice)
+		return r.Wait(reasons.WaitingForMachine, "Waiting until Node %s is Ready. If it stays NotReady, check its kubelet%s", node.Name, r.Advice)
 	case r.Recent:
-		return r.Wait(WaitingForMachine, "%s has its new configuration and is being monitored. Resumes automatically when it has stayed "+
+		return r.Wait(reasons.WaitingForMachine, "%s has its new configuration and is being monitored. Resumes automatically when it has stayed "+
 			"healthy for a short time", r.Machine.Name)
 	}
 	return nil
@@ -202,14 +194,14 @@ func (r Reboot) uncordonForDaemonSets() step.Decision {
 // waitForDaemonSets waits for the agents that pods need. A Node is Ready even if its CNI or storage agent does not start.
 func (r Reboot) waitForDaemonSets() step.Decision {
 	if r.WorkedBefore != "" && r.Cluster.Source != facts.Survey {
-		return step.Wait{Reason: WaitingForMachine, Lock: step.Keep, Message: "Checking the health of " + r.Machine.Name}
+		return step.Wait{Reason: reasons.WaitingForMachine, Lock: step.Keep, Message: "Checking the health of " + r.Machine.Name}
 	}
 	node, _ := r.Machine.Node.Get()
 	d, isWaiting := node.UnrecoveredDaemonSet(r.WorkedBefore)
 	if !isWaiting {
 		return nil
 	}
-	return r.Wait(WaitingForMachine, "DaemonSet %s was ready on Node %s before, and now %s. Resumes automatically when it is ready "+
+	return r.Wait(reasons.WaitingForMachine, "DaemonSet %s was ready on Node %s before, and now %s. Resumes automatically when it is ready "+
 		"again. To continue without it, add it to spec.forProvider.rollout.ignoreDaemonSets of the TalosCluster%s",
 		d.Name, node.Name, d.Problem, r.Advice)
 }

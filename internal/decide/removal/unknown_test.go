@@ -19,6 +19,7 @@ func TestUnknown(t *testing.T) {
 			"CheckWorkloads": func(in input) fixture.Result {
 				return fixture.AllowedIf(CheckWorkloads(in.Cluster, in.Machine()) == nil)
 			},
+			"FirstWait":    func(in input) fixture.Result { return fixture.AllowedIf(FirstWait(in.Cluster, in.Machine()) == nil) },
 			"Irreversible": func(in input) fixture.Result { return fixture.AllowedIf(!Irreversible(in.Cluster, in.Target)) },
 		},
 		Exceptions: unknownExceptions,

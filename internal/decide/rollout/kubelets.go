@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/guard"
 )
 
 // KubeletBlocker describes the control plane that blocks the kubelet upgrade to a Kubernetes version, and the next step. It is empty if
@@ -12,6 +13,8 @@ func KubeletBlocker(f facts.Cluster, version string) string {
 	for _, m := range f.APIServers() {
 		switch {
 		case m.Config.APIServer == version:
+		case m.OutOfService:
+			return guard.OutOfService(m).Error()
 		case m.Config.Frozen:
 			return fmt.Sprintf("%s is paused, or its spec.managementPolicies does not include Update. Allow updates to it", m.Name)
 		case m.Config.Unreachable:

@@ -17,6 +17,8 @@ func TestKubeletBlocker(t *testing.T) {
 	}
 	kept := with(facts.Config{})
 	kept.Record = &facts.Record{KeptOut: true}
+	out := with(facts.Config{APIServer: "v1.35.4", Frozen: true})
+	out.OutOfService = true
 	for _, tc := range []struct {
 		reason string
 		second facts.Machine
@@ -25,6 +27,7 @@ func TestKubeletBlocker(t *testing.T) {
 		{"all run it", with(facts.Config{APIServer: "v1.36.1"}), ""},
 		{"its turn is still to come", with(facts.Config{APIServer: "v1.35.4"}), "cp-2 runs v1.35.4. Check"},
 		{"it is paused", with(facts.Config{APIServer: "v1.35.4", Frozen: true}), "cp-2 is paused"},
+		{"it is out of service", out, "cp-2 is out of service"},
 		{"it is dead", with(facts.Config{APIServer: "v1.35.4", Unreachable: true}), "cp-2 is unreachable"},
 		{"its image has no tag", with(facts.Config{}), "by digest, specify it by tag"},
 		{"it is kept out of the cluster", kept, ""},

@@ -25,7 +25,8 @@ type Progress struct {
 	Active bool
 }
 
-// Includes reports whether a machine takes part in rollouts. A machine that is being removed, paused or observe-only does not.
+// Includes reports whether a machine takes part in rollouts. A machine that is being removed, paused, out of service or
+// observe-only does not.
 func Includes(m facts.Machine) bool {
 	return isMember(&m) && !m.Config.Frozen
 }
@@ -75,7 +76,7 @@ func (p *Progress) count(m facts.Machine, hasOldKubelet bool, generation int64, 
 
 // isUpdated reports whether a machine runs the spec of this generation. A machine does not count before its install has finished.
 func isUpdated(m facts.Machine, generation int64) bool {
-	return !m.Config.Pending && !m.Config.Rejected && m.Config.Compared == generation && m.Install.Phase == ""
+	return !m.Config.Pending && !m.Config.Rejected && (m.Config.Compared == generation || m.Config.WasInSync) && m.Install.Phase == ""
 }
 
 func policyWaitReason(p facts.RolloutPolicy) string {

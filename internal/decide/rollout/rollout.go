@@ -92,10 +92,11 @@ func (r *candidate) awaitHolds() step.Decision {
 	return r.WaitIfHeld(r.Machine.Name, "Its configuration was not changed")
 }
 
-// isUnused reports whether the Node has never taken workloads. Its change disrupts none, and a rollout check may need it to take some.
+// isUnused reports whether the Node is new or is returning to service. Its change disrupts no workloads, and a rollout check may need it
+// to take some.
 func (r *candidate) isUnused() bool {
 	node, _ := r.Machine.Node.Get()
-	return node.AwaitsImage
+	return node.AwaitsImage || node.Service != facts.InService
 }
 
 // awaitGates waits at the gates that stop only some changes. Without the preflight checks, a problem would show only when an upgraded

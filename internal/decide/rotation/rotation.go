@@ -102,6 +102,8 @@ func Validate(f facts.Cluster, r Rotation, others []facts.Operation) *guard.Refu
 	}
 	for _, m := range all {
 		switch why, missing := r.Missing[m.ID]; {
+		case m.OutOfService:
+			return guard.OutOfService(m)
 		case missing:
 			return guard.Refuse(reasons.MachineUnreachable, "Bring it back online, or remove it",
 				"%s is unreachable (%s), which blocks the CA rotation. A machine that misses the rotation becomes permanently unreachable", m.Name, why)
@@ -166,6 +168,8 @@ func (r Rotation) awaitMachine(f facts.Cluster, m facts.Machine) step.Decision {
 	switch {
 	case why == "":
 		return nil
+	case m.OutOfService:
+		return step.Refuse{Refusal: guard.OutOfService(m), Lock: step.ReleaseLock}
 	case m.Config.Frozen:
 		return wait("Phase %s: %s has not completed this phase (%s), and is paused or does not allow updates. Add Update to its "+
 			"spec.managementPolicies, and remove the annotation crossplane.io/paused", r.Phase, m.Name, why)

@@ -77,6 +77,8 @@ const (
 	Shutdown Step = "Shutdown"
 	// Uncordon marks the machine's Node schedulable if the provider cordoned it.
 	Uncordon Step = "Uncordon"
+	// TakeOut cordons the machine's Node until the machine returns to service.
+	TakeOut Step = "TakeOut"
 	// UpdateNode sets the desired labels and taints that the machine is not allowed to set on its own Node.
 	UpdateNode Step = "UpdateNode"
 	// SyncManifests applies the Kubernetes manifests of a control plane to the workload cluster.

@@ -86,7 +86,7 @@ func participates(m facts.Machine) bool {
 	}
 	node, known := m.Node.Get()
 	mayBeUp := node.ReportsNotReady || (!known && !m.Untouched)
-	return m.Approved && !m.Removed && !m.Deleting && (node.Ready || (mayBeUp && !m.Config.Unreachable))
+	return m.Approved && !m.Removed && !m.Deleting && !m.OutOfService && (node.Ready || (mayBeUp && !m.Config.Unreachable))
 }
 
 // NeedsFeatures reports whether Blocked depends on Findings.RemovedFeatures, which costs a query to every machine.

@@ -4,13 +4,18 @@ import (
 	"flag"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 )
 
@@ -26,6 +31,7 @@ func (b *browser) visit(address string) {
 func TestBrowser(t *testing.T) {
 	chromium := startChromium(t)
 	t.Run("ShowsWhatTheCommandLineShows", func(t *testing.T) { showsWhatTheCommandLineShows(t, newTab(chromium, t)) })
+	t.Run("TellsFailuresFromWork", func(t *testing.T) { tellsFailuresFromWork(t, newTab(chromium, t)) })
 	t.Run("ShowsVMs", func(t *testing.T) { showsVMs(t, newTab(chromium, t)) })
 	t.Run("RunsNothingThatMachinesSay", func(t *testing.T) { runsNothingThatMachinesSay(t, newTab(chromium, t)) })
 	t.Run("IsUsedByKeyboard", func(t *testing.T) { isUsedByKeyboard(t, newTab(chromium, t)) })
@@ -58,6 +64,54 @@ func showsWhatTheCommandLineShows(t *testing.T, b *browser) {
 
 	s.change(func(s *stored) { s.err = fmt.Errorf("the API server is gone") })
 	b.await("!document.querySelector('#trouble').hidden && document.querySelector('#trouble').textContent.includes('the API server is gone')")
+}
+
+// report sets conditions of a machine, given as type/status/reason, that have lasted for two minutes.
+func report(name string, all ...string) func(*view.Objects) {
+	return func(o *view.Objects) {
+		m := &o.Machines[slices.IndexFunc(o.Machines, func(m v1alpha1.TalosMachine) bool { return m.Name == name })]
+		m.Status.AtProvider.UUID = "uuid"
+		for _, text := range all {
+			c := strings.Split(text, "/")
+			m.SetConditions(xpv2.Condition{
+				Type: xpv2.ConditionType(c[0]), Status: corev1.ConditionStatus(c[1]), Reason: xpv2.ConditionReason(c[2]),
+				Message: "Message of " + c[2], LastTransitionTime: metav1.NewTime(*ago(2 * time.Minute)),
+			})
+		}
+	}
+}
+
+func tellsFailuresFromWork(t *testing.T, b *browser) {
+	s := &stored{fleet: story(t, "rest")}
+	b.visit(open(t, s) + "/?token=secret")
+	off := report("w-1", "Ready/False/Unavailable", "Reachable/False/Unreachable", "ConfigApplied/Unknown/LastKnown")
+	stopped := func(o *view.Objects) {
+		o.Clusters[0].Status.Heartbeat = "system/leader"
+		o.Heartbeats = view.Heartbeats{"system/leader": {RenewedAt: *ago(3 * time.Minute), IsHeld: true}}
+	}
+	for _, tc := range []struct {
+		name                  string
+		fleet                 view.Fleet
+		state, problem, looks string
+	}{
+		{"power loss", story(t, "rest", off), "degraded", "machine w-1 Unreachable", "bad"},
+		{"planned reboot", story(t, "rest", off, report("w-1", "ConfigApplied/Unknown/Rebooting")), "changing", "", "busy"},
+		{"blocked drain", story(t, "rest", report("w-1", "ConfigApplied/False/DrainBlocked")), "blocked", "machine w-1 DrainBlocked", "bad"},
+		{"stopped provider", story(t, "rest", stopped), "unknown", "cluster prod ProviderSilent 3m", "good"},
+	} {
+		s.change(func(s *stored) { s.fleet = tc.fleet })
+		b.await("document.querySelector('.state').textContent.includes('" + tc.state + "')")
+		problems := b.eval("[...document.querySelectorAll('.problems h3')].map((h) => h.textContent).join()")
+		if !strings.HasPrefix(problems, tc.problem) || (problems == "") != (tc.problem == "") {
+			t.Errorf("%s: the problems are %q, want %q", tc.name, problems, tc.problem)
+		}
+		if got := b.eval("document.querySelector('[data-machine=w-1]').dataset.look"); got != tc.looks {
+			t.Errorf("%s: the machine looks %s, want %s", tc.name, got, tc.looks)
+		}
+		if now := b.eval("document.querySelector('.now').innerText"); strings.Contains(now, "Updating w-1") != (tc.state == "changing") {
+			t.Errorf("%s: the activity is %q", tc.name, now)
+		}
+	}
 }
 
 func showsVMs(t *testing.T, b *browser) {
@@ -99,7 +153,7 @@ func runsNothingThatMachinesSay(t *testing.T, b *browser) {
 func isUsedByKeyboard(t *testing.T, b *browser) {
 	s := &stored{
 		fleet: view.Fleet{
-			Clusters: []view.Cluster{busy(), {Namespace: "metal", Name: "staging", State: view.Healthy, ControlPlanes: []view.Machine{}}},
+			Clusters: []view.Cluster{busy(), {Namespace: "metal", Name: "staging", State: v1alpha1.StateHealthy, ControlPlanes: []view.Machine{}}},
 		},
 	}
 	b.visit(open(t, s) + "/?token=secret")
@@ -166,11 +220,11 @@ func drawsOnlyWhatChanged(t *testing.T, b *browser) {
 // fitsAnyWidth also makes pictures, if it is told where to: they are for people, so nothing compares them.
 func fitsAnyWidth(t *testing.T, b *browser) {
 	fleet := view.Fleet{Clusters: []view.Cluster{busy()}}
-	for i, state := range []view.State{view.Down, view.Changing, view.Healthy, view.Healthy, view.Healthy, view.Unknown, view.Healthy, view.Healthy, view.Healthy} {
+	for i, state := range []v1alpha1.State{v1alpha1.StateDegraded, v1alpha1.StateChanging, v1alpha1.StateHealthy, v1alpha1.StateHealthy, v1alpha1.StateHealthy, v1alpha1.StateUnknown, v1alpha1.StateHealthy, v1alpha1.StateHealthy, v1alpha1.StateHealthy} {
 		c := busy()
 		c.Name, c.State, c.Talos, c.Pools = fmt.Sprintf("edge-%d", i+1), state, "v1.14.1", []view.Pool{workers("web", 4*i+4)}
 		c.Problems, c.Operations, c.Lock, c.Rollout = nil, nil, nil, nil
-		if state == view.Down {
+		if state == v1alpha1.StateDegraded {
 			c.Etcd.Healthy = 1
 			c.Problems = []view.Problem{
 				{Object: "TalosCluster/" + c.Name, Reason: "QuorumLost", Message: "etcd has no leader", Since: ago(time.Minute)},

@@ -16,6 +16,9 @@ import (
 // idleFactor is the minimum ratio of the pause between reads to the duration of a read. It limits the API server load for large fleets.
 const idleFactor = 5
 
+// A read is abandoned after idleFactor times the duration of the last one, within these limits, so that a hanging API is reported soon.
+const minReadTimeout, maxReadTimeout = 5 * time.Second, 2 * time.Minute
+
 // A feed polls the clusters on behalf of all viewers, and only while a viewer is connected. Each viewer fetches the latest state when it
 // is ready, so a slow viewer does not block the others.
 type feed struct {
@@ -44,7 +47,7 @@ func newFeed(p Page) *feed {
 
 // run polls until the context ends.
 func (f *feed) run(ctx context.Context) {
-	last := []byte(nil)
+	last, timeout := []byte(nil), maxReadTimeout
 	for ctx.Err() == nil {
 		if !f.isWatched() {
 			select {
@@ -53,18 +56,26 @@ func (f *feed) run(ctx context.Context) {
 			}
 			continue
 		}
-		start := f.clock.Now()
-		last = f.poll(ctx, last)
+		start, pause := f.clock.Now(), f.every
+		last = f.poll(ctx, last, timeout)
+		if now, _ := f.state(); now.readError == "" {
+			pause = max(pause, idleFactor*f.clock.Since(start))
+			timeout = min(max(pause, minReadTimeout), maxReadTimeout)
+		} else {
+			timeout = min(timeout+time.Second, maxReadTimeout) // The fleet may have grown.
+		}
 		select {
 		case <-ctx.Done():
-		case <-f.clock.After(max(f.every, idleFactor*f.clock.Since(start))):
+		case <-f.clock.After(pause):
 		}
 	}
 }
 
 // poll reads the clusters once and publishes any change. It returns the result without its timestamp, for comparison with the next read.
-func (f *feed) poll(ctx context.Context, last []byte) []byte {
-	fleet, err := f.read(ctx)
+func (f *feed) poll(ctx context.Context, last []byte, timeout time.Duration) []byte {
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	fleet, err := f.read(limited)
 	if ctx.Err() != nil {
 		return last
 	}

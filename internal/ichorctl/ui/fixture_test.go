@@ -66,7 +66,7 @@ func open(t *testing.T, s *stored) string {
 }
 
 // story is what a story of the command line begins with: the page shows the same.
-func story(t *testing.T, name string) view.Fleet {
+func story(t *testing.T, name string, changes ...func(*view.Objects)) view.Fleet {
 	t.Helper()
 	text, err := os.ReadFile("../testdata/" + name + ".txt")
 	if err != nil {
@@ -102,6 +102,10 @@ func story(t *testing.T, name string) view.Fleet {
 			objects.Machines = append(objects.Machines, *o)
 		}
 	}
+	for _, change := range changes {
+		change(&objects)
+	}
+	kit.PublishStates(objects.Clusters, objects.Machines, nil)
 	f := view.NewFleet(objects, kit.FakeClock().Now())
 	for i := range f.Clusters {
 		f.Clusters[i].Namespace = "metal"
@@ -130,7 +134,7 @@ func workers(pool string, n int) view.Pool {
 // busy is a cluster in which much goes on at once: a rollout, a removal that is blocked, and an operation that may not begin.
 func busy() view.Cluster {
 	c := view.Cluster{
-		Namespace: "metal", Name: "prod", State: view.Degraded, Endpoint: "https://192.0.2.10:6443", Talos: "v1.13.9 -> v1.14.1",
+		Namespace: "metal", Name: "prod", State: v1alpha1.StateDegraded, Endpoint: "https://192.0.2.10:6443", Talos: "v1.13.9 -> v1.14.1",
 		Kubernetes: "v1.35.4", SnapshotAt: ago(2 * time.Hour), CredentialsExpireAt: ago(-300 * 24 * time.Hour),
 		Etcd: view.Etcd{Says: "AllMembersHealthy", Leader: "cp-1", Term: 7, Voters: 3, Healthy: 3, Quorum: 2},
 		Lock: &view.Lock{Holder: "TalosMachine/web-017", For: "removal", Since: ago(12 * time.Minute)},

@@ -75,7 +75,7 @@ func (p Page) authenticate(w http.ResponseWriter, r *http.Request) bool {
 	}
 	if p.isToken(r.URL.Query().Get("token")) {
 		http.SetCookie(w, &http.Cookie{ // Secure is not set, because loopback has no TLS.
-			Name: cookieName(r.Host), Value: p.Token, Path: "/", HttpOnly: true, SameSite: http.SameSiteStrictMode,
+			Name: cookieName(r.Host), Value: p.Token, Path: "/", HttpOnly: true, SameSite: http.SameSiteLaxMode, // Links from other sites work.
 		})
 		return true
 	}

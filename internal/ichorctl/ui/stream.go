@@ -13,7 +13,7 @@ import (
 const (
 	// heartbeatInterval is the interval between heartbeats. They show the browser that its data is current and keep proxies from closing the
 	// stream.
-	heartbeatInterval = 10 * time.Second
+	heartbeatInterval = 3 * time.Second
 	// writeTimeout limits the time to send one event, because a client that lost its connection would block indefinitely.
 	writeTimeout = 30 * time.Second
 )

@@ -129,8 +129,8 @@ func TestSecurityHeaders(t *testing.T) {
 		}
 	}
 	cookie, err := http.ParseSetCookie(got.header.Get("Set-Cookie"))
-	if err != nil || !cookie.HttpOnly || cookie.SameSite != http.SameSiteStrictMode {
-		t.Errorf("cookie %v (%v), want one that no script and no other page gets at", cookie, err)
+	if err != nil || !cookie.HttpOnly || cookie.SameSite != http.SameSiteLaxMode {
+		t.Errorf("cookie %v (%v), want one that no script reads, and that other sites send only with a link", cookie, err)
 	}
 }
 

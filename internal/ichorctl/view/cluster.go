@@ -3,6 +3,7 @@ package view
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -12,16 +13,32 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/state"
 )
 
-func clusterOf(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, operations []*v1alpha1.TalosOperation) Cluster {
+func (s source) isComposed() bool {
+	return s.topology != nil || s.GetLabels()[topology.LabelTopology] != ""
+}
+
+// forUser returns a message of the provider with the field names that the user has written.
+func (s source) forUser(message string) string {
+	if s.isComposed() {
+		return state.ForTopology(message)
+	}
+	return message
+}
+
+func clusterOf(s source, beats Heartbeats) Cluster {
+	c, machines, operations := s.TalosCluster, s.Machines, s.Operations
 	at, desired := c.Status.AtProvider, c.Spec.ForProvider
 	v := Cluster{
 		Namespace: c.GetNamespace(), Name: c.GetName(), Endpoint: desired.Endpoint, Paused: desired.Rollout.Paused,
 		Talos: c.DesiredVersions().Talos, Kubernetes: c.DesiredVersions().Kubernetes, Deleting: c.GetDeletionTimestamp() != nil,
-		Etcd: etcdOf(c), Lock: lockOf(at.Disruption), Rollout: rolloutOf(c), Operations: operationsOf(operations),
-		ControlPlanes: []Machine{}, CredentialsExpireAt: utcTime(at.CredentialsExpireAt),
+		Etcd: etcdOf(c), Lock: lockOf(c), Rollout: rolloutOf(c), Operations: operationsOf(operations),
+		ControlPlanes: []Machine{}, CredentialsExpireAt: utcTime(at.CredentialsExpireAt), IsComposed: s.isComposed(),
+		Resume: s.resumeCommand(),
 	}
+	v.setState(s, beats)
 	if r := at.Rollout; r != nil {
 		v.Talos, v.Kubernetes = cmp.Or(r.Talos, v.Talos), cmp.Or(r.Kubernetes, v.Kubernetes)
 	}
@@ -29,42 +46,25 @@ func clusterOf(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, oper
 		v.SnapshotAt = utcTime(&at.Snapshot.TakenAt)
 	}
 	slices.SortFunc(machines, func(a, b *v1alpha1.TalosMachine) int { return cmp.Compare(a.GetName(), b.GetName()) })
-	pools := map[string]*Pool{}
+	pools, operated := map[string]*Pool{}, state.Operated(operations)
 	for _, m := range machines {
+		machine := v.machineOf(s, m, operated[m.GetName()])
 		if m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
-			v.ControlPlanes = append(v.ControlPlanes, machineOf(m))
+			v.ControlPlanes = append(v.ControlPlanes, machine)
 			continue
 		}
 		name := cmp.Or(m.GetLabels()[topology.LabelPool], "workers")
 		if pools[name] == nil {
 			pools[name] = &Pool{Name: name}
 		}
-		pools[name].Machines = append(pools[name].Machines, machineOf(m))
+		pools[name].Machines = append(pools[name].Machines, machine)
 	}
 	for _, p := range pools {
 		v.Pools = append(v.Pools, *p)
 	}
 	slices.SortFunc(v.Pools, func(a, b Pool) int { return cmp.Compare(a.Name, b.Name) })
-	v.Problems = problemsOf(c, machines, operations)
-	v.State = clusterState(c, v)
+	v.addVMs(s.topology, machines)
 	return v
-}
-
-// clusterState returns the state of a cluster. A cluster that has not been observed is never reported as healthy.
-func clusterState(c *v1alpha1.TalosCluster, v Cluster) State {
-	busy := slices.ContainsFunc(v.Operations, func(o Operation) bool { return !isFinished(o.Phase) }) ||
-		slices.ContainsFunc(v.Machines(), func(m Machine) bool { return m.Doing != "" }) || v.Etcd.Says == reasons.MemberJoining
-	switch {
-	case v.Etcd.Says == reasons.QuorumLost:
-		return Down
-	case len(v.Problems) > 0:
-		return Degraded
-	case len(c.Status.Conditions) == 0:
-		return Unknown
-	case v.Deleting, v.Rollout != nil, v.Lock != nil, busy, c.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue:
-		return Changing
-	}
-	return Healthy
 }
 
 func etcdOf(c *v1alpha1.TalosCluster) Etcd {
@@ -88,16 +88,21 @@ func etcdOf(c *v1alpha1.TalosCluster) Etcd {
 	return e
 }
 
-func lockOf(d *v1alpha1.DisruptionObservation) *Lock {
+func lockOf(c *v1alpha1.TalosCluster) *Lock {
+	d, r := c.Status.AtProvider.Disruption, c.Status.AtProvider.Rollout
 	if d == nil {
 		return nil
 	}
-	return &Lock{Holder: d.Holder, For: d.For, Since: utcTime(d.Since)}
+	l := &Lock{Holder: d.Holder, For: d.For, Since: utcTime(d.Since)}
+	if r != nil && len(r.Changing) > 0 && l.For == "new configuration" && strings.Contains(r.Talos+r.Kubernetes, "->") {
+		l.For = "upgrade" // Both kinds of change hold the lock for the same purpose.
+	}
+	return l
 }
 
 func rolloutOf(c *v1alpha1.TalosCluster) *Rollout {
 	r, cond := c.Status.AtProvider.Rollout, c.GetCondition(v1alpha1.TypeRolledOut)
-	if r == nil || cond.Status == corev1.ConditionTrue {
+	if r == nil || r.Machines == 0 || cond.Status == corev1.ConditionTrue {
 		return nil
 	}
 	return &Rollout{
@@ -141,13 +146,16 @@ func operationOf(o *v1alpha1.TalosOperation) Operation {
 	if paused := o.Status.GetCondition(v1alpha1.TypePaused); paused.Status == corev1.ConditionTrue {
 		v.Reason = string(paused.Reason)
 	}
+	if o.Spec.Paused && o.Status.FinishedAt == nil {
+		v.Resume = resumeOperation(o.GetName())
+	}
 	if o.Status.FinishedAt != nil {
 		v.Since = utcTime(o.Status.FinishedAt)
 	}
 	return v
 }
 
-func machineOf(m *v1alpha1.TalosMachine) Machine {
+func (c *Cluster) machineOf(s source, m *v1alpha1.TalosMachine, isOperated bool) Machine {
 	at := m.Status.AtProvider
 	v := Machine{
 		Name: m.GetName(), Role: string(m.Spec.ForProvider.Role), Address: m.Spec.ForProvider.Address, Approved: m.Spec.ForProvider.Approved,
@@ -159,37 +167,41 @@ func machineOf(m *v1alpha1.TalosMachine) Machine {
 	if at.Etcd != nil {
 		v.Etcd = at.Etcd.State
 	}
-	if active := activeCondition(m); active.Type != "" {
-		v.Doing, v.Message, v.Since = string(active.Reason), active.Message, utcTime(&active.LastTransitionTime)
-		v.Stuck = needsIntervention(active)
+	if v.Removable != nil {
+		v.Removable.Message = s.forUser(v.Removable.Message)
+	}
+	f := findingOf(m, isOperated, s.now)
+	v.ShortName, v.Doing, v.Message, v.Stuck = ShortName(m), f.Reason, s.forUser(f.Message), c.isStuck(f)
+	v.Since = utcTime(&metav1.Time{Time: f.Since})
+	switch {
+	case f.Reason == reasons.OutOfService:
+		v.Work = reasons.OutOfService
+	case f.IsSettled():
+	case f.IsPlanned:
+		v.Work = "Advancing"
+	case f.Class <= reasons.Delayed || f.Class == reasons.Paused:
+		v.Work = "Waiting"
 	}
 	return v
 }
 
-// activeCondition returns the condition that describes the current activity of a machine. The result has no type if the machine is idle.
-func activeCondition(m *v1alpha1.TalosMachine) xpv2.Condition {
-	if removal := m.GetCondition(v1alpha1.TypeRemoval); m.IsLeaving() && removal.Reason != "" {
-		return removal
+// ShortName returns the name of a machine within its topology, or an empty string.
+func ShortName(m *v1alpha1.TalosMachine) string {
+	if short, ok := strings.CutPrefix(m.GetName(), m.GetLabels()[topology.LabelTopology]+"-"); ok {
+		return short
 	}
-	for _, t := range []xpv2.ConditionType{v1alpha1.TypeReachable, v1alpha1.TypeConfigApplied, xpv2.TypeReady} {
-		if c := m.GetCondition(t); c.Status == corev1.ConditionFalse {
-			return c
-		}
-	}
-	if awaitsWorkloads(m) {
-		return m.GetCondition(v1alpha1.TypeRemovable)
-	}
-	return xpv2.Condition{}
+	return ""
 }
 
-// awaitsWorkloads reports whether the requested removal of a machine waits for its local volumes.
-func awaitsWorkloads(m *v1alpha1.TalosMachine) bool {
-	kind, isRequested := v1alpha1.TypeRemoval, m.IsLeaving()
-	if !isRequested {
-		kind, isRequested = v1alpha1.TypeRemovable, m.GetAnnotations()[topology.AnnotationCheckVolumes] == topology.CheckRequested
-	}
+// findingOf returns the finding of a machine. A removal that its topology has not started yet is included if it waits for local volumes.
+func findingOf(m *v1alpha1.TalosMachine, isOperated bool, now time.Time) state.Finding {
+	f, r := state.OfMachine(m, isOperated, now), m.GetCondition(v1alpha1.TypeRemovable)
+	isRequested := m.GetAnnotations()[topology.AnnotationCheckVolumes] == topology.CheckRequested
 	waits := []xpv2.ConditionReason{reasons.LocalVolumes, reasons.WaitingForWorkloads, reasons.VolumesUnknown}
-	return isRequested && slices.Contains(waits, m.GetCondition(kind).Reason)
+	if f.IsSettled() && isRequested && slices.Contains(waits, r.Reason) {
+		f = state.Finding{Reason: string(r.Reason), Message: r.Message, Class: reasons.ClassOf(r.Reason), Since: r.LastTransitionTime.Time}
+	}
+	return f
 }
 
 // utcTime converts an API timestamp to UTC. It returns nil if the timestamp is not set.

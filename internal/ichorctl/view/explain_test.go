@@ -3,6 +3,7 @@ package view
 import (
 	"strings"
 	"testing"
+	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"github.com/google/go-cmp/cmp"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 func condition(t xpv2.ConditionType, s corev1.ConditionStatus, reason xpv2.ConditionReason, message string) xpv2.Condition {
@@ -35,6 +37,7 @@ func blockedBy(blockers ...v1alpha1.DrainBlocker) v1alpha1.TalosMachine {
 
 func cluster(holder string, conditions ...xpv2.Condition) v1alpha1.TalosCluster {
 	c := v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Name: "prod"}}
+	c.Status.State = v1alpha1.StateChanging
 	c.SetConditions(condition(xpv2.TypeReady, corev1.ConditionTrue, "", ""), condition(v1alpha1.TypeEtcdHealthy, corev1.ConditionTrue, "", ""))
 	c.SetConditions(conditions...)
 	if holder != "" {
@@ -92,7 +95,7 @@ func TestExplain(t *testing.T) {
 		"just deleted": {
 			reason: "A machine whose removal has not begun yet is not at rest.",
 			of:     "TalosMachine/cp-1", objects: Objects{Machines: []v1alpha1.TalosMachine{goes}},
-			want: "TalosMachine/cp-1 Deleting Removal was requested",
+			want: "TalosMachine/cp-1 NotReconciled",
 		},
 		"not approved": {
 			reason: "A person is what an unapproved machine waits for, whatever else it says.",
@@ -200,7 +203,7 @@ func TestExplain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var got []string
 			wants := strings.Split(tc.want, "\n")
-			for i, l := range Explain(tc.objects, "", tc.of) {
+			for i, l := range Explain(tc.objects, "", tc.of, time.Time{}) {
 				line := strings.TrimRight(strings.Repeat(".", l.Level)+l.Object+" "+l.Reason+" "+l.Message, " ")
 				if i < len(wants) && strings.HasPrefix(line, wants[i]) {
 					line = wants[i]
@@ -218,10 +221,12 @@ func TestBlockedOperationNamesCancelCommand(t *testing.T) {
 	const message = "cp-1 has no previous version. Set spec.cancel of this operation to true"
 	const want = message + ". To set spec.cancel, run: ichorctl operation cancel undo"
 	o, c := operation("undo", condition(v1alpha1.TypePlanned, corev1.ConditionFalse, "NoPreviousVersion", message)), cluster("")
-	if got := Summarize(&o).Message; got != want {
+	if got := Summarize(&o, time.Time{}).Message; got != want {
 		t.Errorf("Summarize(...).Message = %q, want %q", got, want)
 	}
-	if got := problemsOf(&c, nil, []*v1alpha1.TalosOperation{&o}); len(got) != 1 || got[0].Message != want {
-		t.Errorf("problemsOf(...) = %v, want the message %q", got, want)
+	objects := Objects{Clusters: []v1alpha1.TalosCluster{c}, Operations: []v1alpha1.TalosOperation{o}}
+	kit.PublishStates(objects.Clusters, nil, objects.Operations)
+	if got := NewFleet(objects, kit.FakeClock().Now()).Clusters[0].Problems; len(got) != 1 || got[0].Message != want {
+		t.Errorf("the problems are %v, want the message %q", got, want)
 	}
 }

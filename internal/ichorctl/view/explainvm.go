@@ -1,7 +1,6 @@
 package view
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -10,9 +9,6 @@ import (
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
-
-// maxExplainedVMs limits the VMs that are listed below a topology, because one cause can affect hundreds.
-const maxExplainedVMs = 10
 
 // addVMs adds the VM below each machine of the chain, and the topology below the first object. It omits idle VMs.
 func (c *chain) addVMs(first string) {
@@ -30,7 +26,7 @@ func (c *chain) addVMs(first string) {
 	}
 	if name, isCluster := strings.CutPrefix(first, v1alpha1.TalosClusterKind+"/"); isCluster {
 		if t := c.all.Topologies.Find(c.namespace, name); t != nil {
-			c.addTopology(t)
+			c.addVMsReady(1, t)
 		}
 	}
 }
@@ -45,33 +41,9 @@ func (c *chain) addAt(level int, l Link) {
 	c.links = append(c.links, l)
 }
 
-// addVMsReady adds the VMsReady condition of a topology, and returns false if the condition is not False.
-func (c *chain) addVMsReady(level int, t *Topology) bool {
-	ready := t.Status.GetCondition(topology.TypeVMsReady)
-	if ready.Status != corev1.ConditionFalse {
-		return false
-	}
-	c.addAt(level, linkOf(t.object(), ready))
-	return true
-}
-
-// addTopology adds the VMsReady condition and the VM problems of a topology below its cluster.
-func (c *chain) addTopology(t *Topology) {
-	level, before := 1, len(c.links)
-	if valid := t.Status.GetCondition(topology.TypeValid); valid.Status == corev1.ConditionFalse && c.links[0].Object != t.object() {
-		c.addAt(level, linkOf(t.object(), valid))
-	}
-	if c.addVMsReady(level, t) {
-		level++
-	}
-	stuck := slices.DeleteFunc(vmsOf(t, nil), func(v VM) bool { return !v.Stuck })
-	for _, v := range stuck[:min(len(stuck), maxExplainedVMs)] {
-		c.addAt(level, summarizeVM(v))
-	}
-	if more := len(stuck) - maxExplainedVMs; more > 0 {
-		c.addAt(level, Link{Message: fmt.Sprintf("and %d more", more)})
-	}
-	if len(c.links) > before && c.links[0].Message == messageIdle {
-		c.links[0].Message = "The existing machines have no pending work"
+// addVMsReady adds the VMsReady condition of a topology, if it is False.
+func (c *chain) addVMsReady(level int, t *Topology) {
+	if ready := t.Status.GetCondition(topology.TypeVMsReady); ready.Status == corev1.ConditionFalse {
+		c.addAt(level, linkOf(t.object(), ready))
 	}
 }

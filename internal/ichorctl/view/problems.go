@@ -1,70 +1,97 @@
 package view
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
-
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
-	corev1 "k8s.io/api/core/v1"
+	"strings"
+	"time"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/state"
 )
 
-// transientReasons lists the reasons that resolve automatically. Every other reason is shown as a problem, so that a new reason causes a
-// false alarm instead of being missed.
-var transientReasons = []xpv2.ConditionReason{
-	reasons.AwaitingControlPlanes, reasons.Bootstrapping, reasons.AwaitingApproval, reasons.AwaitingCluster, reasons.RemovalResumed,
-	reasons.Booting, reasons.AwaitingMembers, reasons.EtcdNotBootstrapped, reasons.RollingOut, reasons.Maintenance,
-	reasons.Verifying, reasons.WaitingForTurn, reasons.RolloutPaused, reasons.OutsideWindow, reasons.Drifted, reasons.Staged,
-	reasons.NeedsReboot, reasons.LastKnown, reasons.VersionDiffers, reasons.Upgrading, reasons.WaitingForSnapshot, reasons.Rebooting,
-	reasons.AwaitingMachines, reasons.ClusterTransitioning, reasons.WaitingForLock, reasons.WaitingForVolumes, reasons.WaitingForAbsence,
-	reasons.MachineBusy, reasons.WaitingForReset, reasons.AwaitingWorkers, reasons.AwaitingOtherMachines, reasons.OutcomeUnknown,
-	reasons.MoveVirtualIP, reasons.WaitingForAPIServer, reasons.MemberJoining, reasons.WaitingForCapacity, reasons.WaitingForWorkloads,
-	reasons.PreparingRemoval, reasons.Prepared, xpv2.ReasonCreating, xpv2.ReasonDeleting, xpv2.ReasonUnavailable,
+// A source holds the objects of one cluster. topology is nil if there is none, or if it cannot be read.
+type source struct {
+	state.Cluster
+	topology *Topology
+	// exists is false while the topology has not created the TalosCluster.
+	exists bool
+	now    time.Time
 }
 
-// needsIntervention reports whether a condition requires manual action.
-func needsIntervention(c xpv2.Condition) bool {
-	return c.Status == corev1.ConditionFalse && c.Reason != "" && !slices.Contains(transientReasons, c.Reason)
+// summary returns the published state. The topology lags behind its cluster, so their states are combined again.
+func (s source) summary() v1alpha1.Summary {
+	cluster := v1alpha1.Summary{State: v1alpha1.StateChanging}
+	if s.exists {
+		cluster = state.Published(s.TalosCluster)
+	}
+	if cluster.State == v1alpha1.StateHealthy { // An edit of a machine or a new operation may not have reached the cluster yet.
+		cluster = s.Summarize(s.now)
+	}
+	if !s.isComposed() {
+		return cluster
+	}
+	own := v1alpha1.Summary{State: v1alpha1.StateHealthy}
+	if t := s.topology; t != nil {
+		if unsynced := state.OfUnsynced(t.Kind, t.GetName(), t.GetGeneration(), &t.Status.ConditionedStatus, s.now); len(unsynced) > 0 {
+			own = state.Summarize(unsynced, t.Status.Summary, s.now)
+		} else if t.Status.State != "" {
+			own = t.Status.Summary
+		}
+	}
+	return state.Combine(cluster, own)
 }
 
-func problemsOf(c *v1alpha1.TalosCluster, machines []*v1alpha1.TalosMachine, operations []*v1alpha1.TalosOperation) []Problem {
-	var found []Problem
-	add := func(kind, name string, cs ...xpv2.Condition) {
-		for _, c := range cs {
-			if needsIntervention(c) && !slices.ContainsFunc(found, func(p Problem) bool { return p.Message == c.Message }) {
-				found = append(found, Problem{
-					Object: kind + "/" + name, Reason: string(c.Reason), Message: c.Message, Since: utcTime(&c.LastTransitionTime),
-				})
-			}
+// setState copies the published state, unless the provider is not known to be running.
+func (c *Cluster) setState(s source, beats Heartbeats) {
+	published := s.summary()
+	c.State, c.Activity = published.State, published.Activity
+	if silent, ok := beats.check(s); ok {
+		c.State, c.Activity, c.Problems = v1alpha1.StateUnknown, "", []Problem{silent}
+	}
+	for _, p := range published.Problems {
+		v := Problem{State: p.State, Object: p.Object, Others: p.Others, Reason: p.Reason, Message: c.withCommand(p), Since: utcTime(&p.Since)}
+		if p.State == v1alpha1.StateWaiting {
+			c.Waits = append(c.Waits, v)
+		} else {
+			c.Problems = append(c.Problems, v)
 		}
 	}
-	add(v1alpha1.TalosClusterKind, c.GetName(), c.GetCondition(v1alpha1.TypeEtcdHealthy), c.GetCondition(v1alpha1.TypeRemoval),
-		c.GetCondition(xpv2.TypeSynced), c.GetCondition(xpv2.TypeReady), c.GetCondition(v1alpha1.TypeManifestsApplied),
-		c.GetCondition(v1alpha1.TypeCredentialsPublished))
-	if backup := c.GetCondition(v1alpha1.TypeBackedUp); backup.Reason == reasons.SnapshotStale { // Backups are optional, but must not stop.
-		add(v1alpha1.TalosClusterKind, c.GetName(), backup)
+}
+
+// withCommand returns the message of a problem, followed by the command for its next step.
+func (c *Cluster) withCommand(p v1alpha1.Problem) string {
+	kind, name, _ := strings.Cut(p.Object, "/")
+	switch {
+	case p.Reason == reasons.RolloutPaused && c.Resume != "":
+		return strings.TrimSuffix(p.Message, ".") + ". To resume, run: " + c.Resume
+	case kind != v1alpha1.TalosOperationKind:
+		return p.Message
+	case p.Reason == reasons.PausedByUser:
+		return p.Message + ". To resume, run: " + resumeOperation(name)
 	}
-	for _, m := range machines {
-		if !m.Spec.ForProvider.Approved && m.GetDeletionTimestamp() == nil {
-			continue // The provider does not act on an unapproved machine, so it cannot be blocked.
-		}
-		active := activeCondition(m)
-		if add(v1alpha1.TalosMachineKind, m.GetName(), active); active.Reason != reasons.Unreachable { // Its reconcile error has the same cause.
-			add(v1alpha1.TalosMachineKind, m.GetName(), m.GetCondition(xpv2.TypeSynced))
-		}
+	return withCancelCommand(p.Message, name)
+}
+
+func resumeOperation(name string) string { return "ichorctl operation resume " + name }
+
+// resumeCommand returns the command that ends the pause of a cluster, or an empty string. A topology would restore its own pause.
+func (s source) resumeCommand() string {
+	switch t := s.topology; {
+	case t != nil && t.Spec.Rollout.Paused != "":
+		return fmt.Sprintf(`kubectl patch %s %s -n %s --type=merge -p '{"spec":{"rollout":{"paused":null}}}'`,
+			strings.ToLower(t.Kind), t.GetName(), t.GetNamespace())
+	case s.Spec.ForProvider.Rollout.Paused != "":
+		return "ichorctl resume " + s.GetName()
 	}
-	for _, o := range operations {
-		paused, planned := o.Status.GetCondition(v1alpha1.TypePaused), o.Status.GetCondition(v1alpha1.TypePlanned)
-		paused.Message, planned.Message = withCancelCommand(paused.Message, o.GetName()), withCancelCommand(planned.Message, o.GetName())
-		switch {
-		case o.Status.FinishedAt != nil:
-		case paused.Reason == reasons.StepFailed:
-			paused.Status = corev1.ConditionFalse
-			add(v1alpha1.TalosOperationKind, o.GetName(), paused)
-		default:
-			add(v1alpha1.TalosOperationKind, o.GetName(), planned)
-		}
-	}
-	return found
+	return ""
+}
+
+// isStuck reports whether a problem covers a finding. A problem can stand for other objects with its reason.
+func (c *Cluster) isStuck(f state.Finding) bool {
+	return slices.ContainsFunc(c.Problems, func(p Problem) bool {
+		return p.Reason == f.Reason && p.Others > 0 && f.Class > reasons.Advancing || p.Object == cmp.Or(f.Object, "none")
+	})
 }

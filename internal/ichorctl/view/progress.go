@@ -57,11 +57,22 @@ func removalOf(m *v1alpha1.TalosMachine) *Removal {
 	}
 	r.Step = cmp.Or(parentSteps[at.Step], at.Step)
 	switch {
+	case r.Step == reasons.Record && at.Irreversible: // The reset is recorded too.
+		r.Step = reasons.Reset
+	case m.Status.AtProvider.Cordoned && !at.Irreversible && (r.Step == reasons.Record || !slices.Contains(r.Steps, r.Step)):
+		r.Step = reasons.Drain
 	case slices.Contains(r.Steps, r.Step):
 	case at.Irreversible: // The reason maps to no step. The removal is past the point of no return, and the reset is not complete.
 		r.Step = reasons.Reset
 	default:
 		r.Step = ""
+	}
+	switch {
+	case at.Irreversible:
+	case m.GetDeletionTimestamp() == nil:
+		r.Cancel = "To cancel it, revert the edit of the topology that has requested it"
+	case VMResource(m) == "" && !m.Spec.ForProvider.Reset.Disposable:
+		r.Cancel = "To cancel it, remove Delete from spec.managementPolicies of the TalosMachine, which deletes only that object"
 	}
 	return r
 }
@@ -74,7 +85,7 @@ func removableOf(m *v1alpha1.TalosMachine) *Plan {
 		return nil
 	}
 	p := &Plan{Verdict: v1alpha1.PlanBlocked, Reason: string(cond.Reason), Message: cond.Message}
-	if cond.Status == corev1.ConditionTrue {
+	if cond.Status == corev1.ConditionTrue || cond.Reason == reasons.NotAllowed { // Each removal starts with that confirmation.
 		p.Verdict = v1alpha1.PlanReady
 	}
 	return p

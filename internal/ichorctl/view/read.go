@@ -15,6 +15,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/state"
 )
 
 // Objects holds the objects from which a view is built.
@@ -23,6 +24,7 @@ type Objects struct {
 	Machines   []v1alpha1.TalosMachine
 	Operations []v1alpha1.TalosOperation
 	Topologies Topologies
+	Heartbeats Heartbeats
 	// Events is set only by ReadEvents.
 	Events []corev1.Event
 	// Missing describes each resource that could not be read, such as for lack of permission.
@@ -41,7 +43,7 @@ func Read(ctx context.Context, r client.Reader, namespace string) (Objects, erro
 		into client.ObjectList
 	}{{"talosclusters", clusters}, {"talosmachines", machines}, {"talosoperations", operations}}
 	missing := make([]string, len(lists))
-	g, ctx := errgroup.WithContext(ctx)
+	var g errgroup.Group
 	for i, l := range lists {
 		g.Go(func() error {
 			err := r.List(ctx, l.into, client.InNamespace(namespace))
@@ -68,9 +70,28 @@ func Read(ctx context.Context, r client.Reader, namespace string) (Objects, erro
 	missing = slices.Concat(missing, topologies.describeUnread(machines.Items))
 	return Objects{
 		Clusters: clusters.Items, Machines: machines.Items, Operations: operations.Items, Topologies: topologies,
-		areClustersUnread: areClustersUnread,
-		Missing:           slices.DeleteFunc(missing, func(s string) bool { return s == "" }),
+		areClustersUnread: areClustersUnread, Heartbeats: readHeartbeats(ctx, r, clusters.Items),
+		Missing: slices.DeleteFunc(missing, func(s string) bool { return s == "" }),
 	}, err
+}
+
+// ReadSummary reads only the objects that have the published state of one cluster. Its cost does not depend on the number of machines.
+func ReadSummary(ctx context.Context, r client.Reader, cluster client.ObjectKey) (Objects, error) {
+	o, c := Objects{Topologies: ReadTopologies(ctx, r, cluster.Namespace)}, v1alpha1.TalosCluster{} // The cluster is at least as recent.
+	err := r.Get(ctx, cluster, &c)
+	if err == nil {
+		o.Clusters = append(o.Clusters, c)
+	}
+	o.Heartbeats = readHeartbeats(ctx, r, o.Clusters)
+	return o, client.IgnoreNotFound(err)
+}
+
+// Find returns a cluster, or an empty one with the state Unknown.
+func (f Fleet) Find(namespace, name string) Cluster {
+	if i := slices.IndexFunc(f.Clusters, func(c Cluster) bool { return c.Namespace == namespace && c.Name == name }); i >= 0 {
+		return f.Clusters[i]
+	}
+	return Cluster{State: v1alpha1.StateUnknown}
 }
 
 // ReadEvents adds the events of the provider's objects. It is separate from Read, because there can be many events.
@@ -117,8 +138,8 @@ func NewFleet(o Objects, now time.Time) Fleet {
 	for i := range o.Clusters {
 		c := &o.Clusters[i]
 		k := key{c.GetNamespace(), c.GetName()}
-		v := clusterOf(c, machines[k], operations[k])
-		v.addVMs(o.Topologies.Find(k.namespace, k.cluster), machines[k])
+		objects := state.Cluster{TalosCluster: c, Machines: machines[k], Operations: operations[k]}
+		v := clusterOf(source{Cluster: objects, topology: o.Topologies.Find(k.namespace, k.cluster), exists: true, now: now}, o.Heartbeats)
 		v.markPausedOperations(operations[k])
 		v.Events = eventsOf(events[c.GetNamespace()], objectNames(c, machines[k], operations[k]))
 		f.Clusters = append(f.Clusters, v)
@@ -127,7 +148,7 @@ func NewFleet(o Objects, now time.Time) Fleet {
 		t := &o.Topologies.Items[i]
 		exists := slices.ContainsFunc(f.Clusters, func(c Cluster) bool { return c.Namespace == t.GetNamespace() && c.Name == t.GetName() })
 		if !exists && !o.areClustersUnread {
-			f.Clusters = append(f.Clusters, pendingClusterOf(t, machines[key{t.GetNamespace(), t.GetName()}]))
+			f.Clusters = append(f.Clusters, pendingClusterOf(t, machines[key{t.GetNamespace(), t.GetName()}], now))
 		}
 	}
 	slices.SortFunc(f.Clusters, func(a, b Cluster) int {
@@ -142,7 +163,7 @@ func (c *Cluster) markPausedOperations(all []*v1alpha1.TalosOperation) {
 		waits := slices.ContainsFunc(all, func(op *v1alpha1.TalosOperation) bool { return op.GetName() == o.Name && WaitsForPause(op) })
 		if waits && c.Paused != "" && o.Plan != nil && o.Plan.Verdict == v1alpha1.PlanReady {
 			o.Plan.Verdict, o.Plan.Reason, o.Plan.Message = v1alpha1.PlanBlocked, reasons.RolloutPaused, "The cluster is paused: "+c.Paused
-			o.Plan.WayOut = "Resume the cluster: ichorctl resume " + c.Name
+			o.Plan.WayOut = "Resume the cluster: " + c.Resume
 		}
 	}
 }

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -19,12 +21,12 @@ const (
 )
 
 // Summarize returns the current activity or blocker of a cluster, machine or operation. The reason is empty if the object is idle.
-func Summarize(o client.Object) Link {
+func Summarize(o client.Object, now time.Time) Link {
 	switch o := o.(type) {
 	case *v1alpha1.TalosCluster:
 		return summarizeCluster(o)
 	case *v1alpha1.TalosMachine:
-		return summarizeMachine(o)
+		return summarizeMachine(o, false, now)
 	case *v1alpha1.TalosOperation:
 		l := summarizeOperation(o)
 		l.Message = withCancelCommand(l.Message, o.GetName())
@@ -39,30 +41,16 @@ func linkOf(object string, c xpv2.Condition) Link {
 	return Link{Object: object, Reason: string(c.Reason), Message: c.Message, Since: utcTime(&c.LastTransitionTime)}
 }
 
-func summarizeMachine(m *v1alpha1.TalosMachine) Link {
+func summarizeMachine(m *v1alpha1.TalosMachine, isOperated bool, now time.Time) Link {
 	object := v1alpha1.TalosMachineKind + "/" + m.GetName()
-	active, synced := activeCondition(m), m.GetCondition(xpv2.TypeSynced)
-	switch {
-	case len(m.Status.Conditions) == 0:
+	if len(m.Status.Conditions) == 0 {
 		return Link{Object: object, Message: messageNotReconciled}
-	case !m.Spec.ForProvider.Approved && !m.IsLeaving():
-		if VMResource(m) != "" {
-			return Link{Object: object, Reason: reasons.AwaitingApproval, Message: "The topology approves the machine automatically when " +
-				"the Usage that protects its VM is ready"}
-		}
-		return Link{Object: object, Reason: reasons.AwaitingApproval, Message: "The machine is not configured until you approve it"}
-	case active.Type == "" && synced.Status == corev1.ConditionFalse:
-		active = synced
-	case active.Type == "" && m.IsLeaving():
-		return Link{
-			Object:  object,
-			Reason:  string(xpv2.ReasonDeleting),
-			Message: "Removal was requested, but the provider has not reported progress yet",
-		}
-	case active.Type == "":
+	}
+	f := findingOf(m, isOperated, now)
+	if f.Reason == "" {
 		return Link{Object: object, Message: messageIdle}
 	}
-	return linkOf(object, active)
+	return Link{Object: object, Reason: f.Reason, Message: f.Message, Since: utcTime(&metav1.Time{Time: f.Since})}
 }
 
 func summarizeOperation(o *v1alpha1.TalosOperation) Link {
@@ -107,9 +95,9 @@ func summarizeCluster(c *v1alpha1.TalosCluster) Link {
 	transitioning, rolledOut := c.GetCondition(v1alpha1.TypeTransitioning), c.GetCondition(v1alpha1.TypeRolledOut)
 	switch d, r := at.Disruption, at.Rollout; {
 	case d != nil:
-		l := Link{Object: object, Reason: string(Changing), Since: utcTime(d.Since), Message: fmt.Sprintf(
+		l := Link{Object: object, Reason: string(v1alpha1.StateChanging), Since: utcTime(d.Since), Message: fmt.Sprintf(
 			"Only one disruption runs at a time. The cluster lock is held by %[2]s (%[1]s)",
-			cmp.Or(d.For, "work"), strings.Replace(d.Holder, "/", " ", 1))}
+			cmp.Or(lockOf(c).For, "work"), strings.Replace(d.Holder, "/", " ", 1))}
 		if r != nil && r.Updated < r.Machines {
 			l.Message += fmt.Sprintf(". %d of %d machines are up to date", r.Updated, r.Machines)
 		}

@@ -49,10 +49,10 @@ func (t *Topology) Classes() []string {
 
 func (t *Topology) object() string { return t.Kind + "/" + t.GetName() }
 
-// Topologies holds the topologies and claims that use a TalosMachineClass or still have VMs.
+// Topologies holds topologies and claims.
 type Topologies struct {
 	Items []Topology
-	// Unread describes each kind that could not be read. Clusters without classes need no topology, so this is not always a problem.
+	// Unread describes each kind that could not be read. Other clusters need no topology, so this is not always a problem.
 	Unread []string
 }
 
@@ -86,7 +86,7 @@ func ReadTopologies(ctx context.Context, r client.Reader, namespace string) Topo
 			t := Topology{}
 			if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, &t); err != nil {
 				all.Unread = append(all.Unread, fmt.Sprintf("Cannot read %s %q: %v", k.kind, u.GetName(), err))
-			} else if len(t.Classes())+len(t.Status.VMs) > 0 {
+			} else {
 				all.Items = append(all.Items, t)
 			}
 		}
@@ -94,11 +94,12 @@ func ReadTopologies(ctx context.Context, r client.Reader, namespace string) Topo
 	return all
 }
 
-// describeUnread returns why VM states are missing, if a machine has a VM whose topology was not read.
+// describeUnread returns why a part of the state is missing, if a machine belongs to a topology that was not read.
 func (all Topologies) describeUnread(machines []v1alpha1.TalosMachine) []string {
 	for i := range machines {
-		if m := &machines[i]; len(all.Unread) > 0 && VMResource(m) != "" && all.Find(m.GetNamespace(), m.ClusterName()) == nil {
-			return append([]string{"The state of the VMs is not available, because it is in the status of their topology"}, all.Unread...)
+		if m := &machines[i]; len(all.Unread) > 0 && (VMResource(m) != "" || ShortName(m) != "") &&
+			all.Find(m.GetNamespace(), m.ClusterName()) == nil {
+			return append([]string{"The state omits VMs and pending edits, because they are in the status of the topology"}, all.Unread...)
 		}
 	}
 	return nil

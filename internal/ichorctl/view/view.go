@@ -3,6 +3,7 @@
 package view
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -19,31 +20,19 @@ type Fleet struct {
 	Missing []string `json:"missing,omitempty"`
 }
 
-// A State summarizes the health of a cluster.
-type State string
-
-// Cluster states, from most to least severe.
-const (
-	// Down means that etcd has lost quorum.
-	Down State = "Down"
-	// Degraded means that the cluster needs manual intervention. Cluster.Problems lists the causes.
-	Degraded State = "Degraded"
-	// Unknown means that the provider has not observed the cluster yet.
-	Unknown State = "Unknown"
-	// Changing means that work is in progress and needs no intervention.
-	Changing State = "Changing"
-	// Healthy means that the cluster is ready and idle.
-	Healthy State = "Healthy"
-)
-
 // A Cluster describes a TalosCluster with its machines and operations.
 type Cluster struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
-	// State is Healthy, Changing, Degraded, Down or Unknown.
-	State State `json:"state"`
-	// Problems lists the conditions that need manual intervention. It omits conditions that resolve automatically.
+	// State is Healthy, Changing, Waiting, Blocked, Degraded or Unknown.
+	State v1alpha1.State `json:"state"`
+	// Activity names the work that is advancing, if any.
+	Activity string `json:"activity,omitempty"`
+	// Problems lists the causes that need manual intervention, and Waits those that may end automatically.
 	Problems []Problem `json:"problems,omitempty"`
+	Waits    []Problem `json:"waits,omitempty"`
+	// IsComposed is true if a topology or a claim defines the cluster.
+	IsComposed bool `json:"composed,omitempty"`
 	// Endpoint is the Kubernetes API URL.
 	Endpoint string `json:"endpoint,omitempty"`
 	// Talos and Kubernetes are the desired versions. Each is preceded by any other versions that machines still run.
@@ -53,6 +42,8 @@ type Cluster struct {
 	Deleting bool `json:"deleting,omitempty"`
 	// Paused is the pause reason. It is empty if the cluster is not paused.
 	Paused string `json:"paused,omitempty"`
+	// Resume is the command that ends the pause.
+	Resume string `json:"resume,omitempty"`
 	Etcd   Etcd   `json:"etcd"`
 	// ControlPlanes lists the control plane machines, sorted by name.
 	ControlPlanes []Machine `json:"controlPlanes"`
@@ -111,11 +102,13 @@ type Member struct {
 
 // A Machine describes a TalosMachine.
 type Machine struct {
-	Name     string `json:"name"`
-	Role     string `json:"role"`
-	Address  string `json:"address,omitempty"`
-	Approved bool   `json:"approved"`
-	Ready    bool   `json:"ready"`
+	Name string `json:"name"`
+	// ShortName is the name of the machine within its topology. It is empty for other machines.
+	ShortName string `json:"shortName,omitempty"`
+	Role      string `json:"role"`
+	Address   string `json:"address,omitempty"`
+	Approved  bool   `json:"approved"`
+	Ready     bool   `json:"ready"`
 	// Stage is the Talos machine stage, or unknown.
 	Stage string `json:"stage,omitempty"`
 	Talos string `json:"talos,omitempty"`
@@ -139,6 +132,8 @@ type Machine struct {
 	Doing   string     `json:"doing,omitempty"`
 	Message string     `json:"message,omitempty"`
 	Since   *time.Time `json:"since,omitempty"`
+	// Work is Advancing if requested work is changing the machine, Waiting if that work waits, and OutOfService during a repair.
+	Work string `json:"work,omitempty"`
 	// Stuck is true if the machine needs manual intervention.
 	Stuck bool `json:"stuck,omitempty"`
 	// Removal describes the removal progress. It is nil unless the machine is being removed.
@@ -155,6 +150,8 @@ type Removal struct {
 	// Irreversible is true after the point of no return.
 	Irreversible bool       `json:"irreversible,omitempty"`
 	Since        *time.Time `json:"since,omitempty"`
+	// Cancel explains how to cancel the removal. It is empty if that is no longer possible.
+	Cancel string `json:"cancel,omitempty"`
 }
 
 // A Plan describes whether an action can run now. If the action is blocked, it gives the reason and the next step.
@@ -177,8 +174,11 @@ type Pool struct {
 	Machines []Machine `json:"machines"`
 }
 
-// A Problem is a condition that needs manual intervention.
+// A Problem is one cause of the state of a cluster.
 type Problem struct {
+	State v1alpha1.State `json:"state"`
+	// Others is the number of further objects with the same reason.
+	Others int `json:"others,omitempty"`
 	// Object is the affected object as kind/name.
 	Object string `json:"object"`
 	Reason string `json:"reason"`
@@ -215,6 +215,8 @@ type Operation struct {
 	Reason  string     `json:"reason,omitempty"`
 	Message string     `json:"message,omitempty"`
 	Since   *time.Time `json:"since,omitempty"`
+	// Resume is the command that ends a pause of the operation.
+	Resume string `json:"resume,omitempty"`
 	// Plan describes whether the operation can continue now.
 	Plan *Plan `json:"plan,omitempty"`
 	// Turns lists the machines that the operation has started or finished, in order.
@@ -250,3 +252,6 @@ func (c Cluster) Machines() []Machine {
 	}
 	return all
 }
+
+// Label returns the name that the user has written.
+func (m Machine) Label() string { return cmp.Or(m.ShortName, m.Name) }

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/state"
 )
 
 // A VM describes a resource that a topology created from a TalosMachineClass.
@@ -46,14 +49,6 @@ func (v VM) IsIdle() bool {
 // VMResource returns the VM of a machine as kind/name. It is empty unless the machine comes from a TalosMachineClass.
 func VMResource(m *v1alpha1.TalosMachine) string { return m.GetAnnotations()[topology.AnnotationVM] }
 
-// isVMProblem reports whether a VM state or VMsReady reason needs manual intervention. An unknown value does.
-func isVMProblem(state string) bool {
-	return !slices.Contains([]string{
-		"", topology.ReasonRunning, topology.ReasonProvisioning, topology.ReasonDeleting, topology.ReasonReplacing,
-		topology.ReasonNotObserved,
-	}, state)
-}
-
 // vmsOf returns the VMs that a topology reports or a machine refers to, control plane first. t may be nil.
 func vmsOf(t *Topology, machines []*v1alpha1.TalosMachine) []VM {
 	var all []VM
@@ -64,7 +59,7 @@ func vmsOf(t *Topology, machines []*v1alpha1.TalosMachine) []VM {
 			index[name] = len(all)
 			all = append(all, VM{
 				Machine: name, Pool: s.Pool, Class: s.Class, Resource: s.Resource, State: s.State, Message: s.Message, Address: s.Address,
-				Outdated: s.Outdated, Stuck: isVMProblem(s.State) || s.State == topology.ReasonDeleting && s.Message != "",
+				Outdated: s.Outdated, Stuck: reasons.ClassOf(s.State) > reasons.Waiting || s.Message != "",
 			})
 		}
 	}
@@ -81,61 +76,29 @@ func vmsOf(t *Topology, machines []*v1alpha1.TalosMachine) []VM {
 	return all
 }
 
-// addVMs adds the VMs of a cluster and their problems, and updates its state. t may be nil.
+// addVMs adds the VMs of a cluster. t may be nil.
 func (c *Cluster) addVMs(t *Topology, machines []*v1alpha1.TalosMachine) {
 	if c.VMs = vmsOf(t, machines); t == nil {
 		return
 	}
-	c.Problems = append(c.Problems, vmProblems(t, c.VMs)...)
-	if ready := t.Status.GetCondition(topology.TypeVMsReady); ready.Status == corev1.ConditionFalse && !isVMProblem(string(ready.Reason)) {
+	ready := t.Status.GetCondition(topology.TypeVMsReady)
+	if ready.Status == corev1.ConditionFalse && reasons.ClassOf(ready.Reason) <= reasons.Waiting {
 		c.VMActivity = &Activity{Reason: string(ready.Reason), Message: ready.Message}
 	}
-	switch {
-	case c.State == Down:
-	case len(c.Problems) > 0:
-		c.State = Degraded
-	case c.State == Healthy && (c.VMActivity != nil || slices.ContainsFunc(c.VMs, func(v VM) bool { return !v.IsIdle() })):
-		c.State = Changing
-	}
-}
-
-// vmProblems returns the problems of a topology and its VMs. It omits a condition that only repeats the problem of a VM.
-func vmProblems(t *Topology, vms []VM) []Problem {
-	var found []Problem
-	for _, v := range vms {
-		if v.Stuck {
-			found = append(found, Problem{Object: v.Resource, Reason: v.State, Message: v.Message})
-		}
-	}
-	for _, kind := range []xpv2.ConditionType{topology.TypeVMsReady, topology.TypeValid, xpv2.TypeSynced} {
-		c := t.Status.GetCondition(kind)
-		isListed := slices.ContainsFunc(found, func(p Problem) bool { return p.Reason == string(c.Reason) })
-		if c.Status == corev1.ConditionFalse && isVMProblem(string(c.Reason)) && !isListed {
-			found = append(found, Problem{Object: t.object(), Reason: string(c.Reason), Message: c.Message, Since: utcTime(&c.LastTransitionTime)})
-		}
-	}
-	return found
 }
 
 // pendingClusterOf returns the view of a topology whose TalosCluster does not exist.
-func pendingClusterOf(t *Topology, machines []*v1alpha1.TalosMachine) Cluster {
+func pendingClusterOf(t *Topology, machines []*v1alpha1.TalosMachine, now time.Time) Cluster {
 	c := &v1alpha1.TalosCluster{}
 	c.SetNamespace(t.GetNamespace())
 	c.SetName(t.GetName())
 	c.SetDeletionTimestamp(t.GetDeletionTimestamp())
 	c.Spec.ForProvider.Endpoint, c.Spec.ForProvider.Versions = cmp.Or(t.Spec.Endpoint, t.Status.Endpoint), t.Spec.Versions
-	v, status := clusterOf(c, machines, nil), summarizePending(t)
-	v.Talos, v.Kubernetes = cmp.Or(
-		t.Spec.Versions.Talos,
-		t.Status.Versions.Talos,
-	), cmp.Or(
-		t.Spec.Versions.Kubernetes,
-		t.Status.Versions.Kubernetes,
-	)
-	if v.Pending = (&Activity{Reason: status.Reason, Message: status.Message}); v.State == Unknown && status.Reason != "" {
-		v.State = Changing
-	}
-	v.addVMs(t, machines)
+	v := clusterOf(source{Cluster: state.Cluster{TalosCluster: c, Machines: machines}, topology: t, now: now}, nil)
+	v.Talos = cmp.Or(t.Spec.Versions.Talos, t.Status.Versions.Talos)
+	v.Kubernetes = cmp.Or(t.Spec.Versions.Kubernetes, t.Status.Versions.Kubernetes)
+	status := summarizePending(t)
+	v.Pending = &Activity{Reason: status.Reason, Message: status.Message}
 	return v
 }
 

@@ -277,7 +277,7 @@ func (f *fluxStory) nothingIsDeleted() {
 func (f *fluxStory) allReady() {
 	f.t.Helper()
 	ready := []change{yes("Ready", "Available", ""), yes("Synced", "ReconcileSuccess", "")}
-	f.report(v1alpha1.TalosClusterKind, "prod", ready...)
+	f.report(v1alpha1.TalosClusterKind, "prod", append(ready, published(v1alpha1.StateHealthy, ""))...)
 	for _, m := range f.machines(f.t.Context()) {
 		f.report(v1alpha1.TalosMachineKind, m.GetName(), append(ready, yes("ConfigApplied", "InSync", ""))...)
 	}
@@ -286,6 +286,7 @@ func (f *fluxStory) allReady() {
 func (f *fluxStory) report(kind, name string, conditions ...change) {
 	f.t.Helper()
 	u := object(kind, conditions...)
+	state, _, _ := unstructured.NestedString(u.Object, "status", "state")
 	reported, _, err := unstructured.NestedSlice(u.Object, "status", "conditions")
 	f.must(err)
 	u.SetNamespace(namespace)
@@ -299,7 +300,9 @@ func (f *fluxStory) report(kind, name string, conditions ...change) {
 		c.(map[string]any)["observedGeneration"] = u.GetGeneration()
 	}
 	before = u.DeepCopy()
-	set(u, reported, "status", "conditions")
+	if set(u, reported, "status", "conditions"); state != "" {
+		set(u, state, "status", "state")
+	}
 	f.must(f.api.Status().Patch(f.t.Context(), u, client.MergeFrom(before)))
 }
 

@@ -1,10 +1,8 @@
 package gitops
 
 import (
-	"fmt"
 	"maps"
-	"slices"
-	"testing"
+	"strings"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -36,274 +34,123 @@ type sample struct {
 }
 
 func samples() map[string]sample {
-	all := map[string]sample{}
-	maps.Copy(all, machineSamples())
-	maps.Copy(all, clusterSamples())
-	maps.Copy(all, topologySamples())
-	maps.Copy(all, rolloutSamples())
+	all := machineSamples()
+	maps.Copy(all, stateSamples())
+	maps.Copy(all, claimSamples())
 	maps.Copy(all, operationSamples())
 	return all
 }
 
+const (
+	notReconciled = "The latest change has not been reconciled yet"
+	notManaged    = "Paused: the resource is not reconciled"
+)
+
 func machineSamples() map[string]sample {
 	kind := v1alpha1.TalosMachineKind
-	ready, synced := yes("Ready", "Available", ""), yes("Synced", "ReconcileSuccess", "")
-	inSync := yes("ConfigApplied", "InSync", "The machine runs the desired configuration")
-	lost := no("Reachable", "Unreachable", "cannot reach")
-	lastKnown := func(reason xpv2.ConditionReason) change {
-		return condition("ConfigApplied", "Unknown", reason, "The machine is unreachable")
+	with := func(more ...change) *unstructured.Unstructured {
+		base := []change{yes("Ready", "Available", ""), yes("Synced", "ReconcileSuccess", ""), yes("ConfigApplied", "InSync", "")}
+		return object(kind, append(base, more...)...)
 	}
-	wasNode := func(u *unstructured.Unstructured) { set(u, "cp-1", "status", "atProvider", "nodeName") }
-	return map[string]sample{
-		"MachineNotSeen": {kind, object(kind), progressing, "The provider has not reconciled the resource yet", inProgress},
-		"MachineReady":   {kind, object(kind, ready, synced, inSync), healthy, "", current},
-		"MachineNotApproved": {
+	lost := []change{no("Ready", "Unavailable", "cp-2"), no("Reachable", reasons.Unreachable, "cp-2")}
+	all := map[string]sample{
+		"MachineNotSeen":     {kind, object(kind), progressing, notReconciled, inProgress},
+		"MachineReady":       {kind, with(), healthy, "", current},
+		"MachineWithoutCNI":  {kind, with(no("Ready", reasons.WaitingForCNI, "cp-2")), healthy, "cp-2", current},
+		"MachineUnreachable": {kind, with(lost...), progressing, "Unavailable: cp-2", inProgress},
+		"MachineOutOfService": {
 			kind,
-			object(kind, no("Ready", "AwaitingApproval", "The machine is not approved"), synced),
-			progressing,
-			"AwaitingApproval: The machine is not approved",
-			inProgress,
-		},
-		"MachineInstalling": {
-			kind, object(kind, no("Ready", "Unavailable", "cannot reach"), no("Synced", "ReconcileError", "cannot reach"), lost),
-			progressing, "Unavailable: cannot reach", inProgress,
-		},
-		"MachineDead": {
-			kind,
-			object(
-				kind,
-				no("Ready", "Unavailable", "cannot reach"),
-				no("Synced", "ReconcileError", "cannot reach"),
-				lost,
-				lastKnown("LastKnown"),
-				wasNode,
-			),
-			degraded,
-			"Unavailable: cannot reach",
-			inProgress,
-		},
-		"MachineRebooting": {
-			kind, object(kind, no("Ready", "Unavailable", "cannot reach"), synced, lost, lastKnown("Rebooting"), wasNode),
-			progressing, "Rebooting: The machine is unreachable", inProgress,
-		},
-		"MachineRebootWaits": {
-			kind,
-			object(kind, ready, synced, no("ConfigApplied", "WaitingForLock", "cp-2 holds it")),
-			progressing,
-			"WaitingForLock: cp-2 holds it",
-			inProgress,
-		},
-		"MachineConfigRejected": {
-			kind,
-			object(kind, ready, synced, no("ConfigApplied", "ConfigRejected", "unknown keys")),
-			degraded,
-			"ConfigRejected: unknown keys",
-			failed,
-		},
-		"MachineNotUpgraded": {
-			kind,
-			object(kind, ready, synced, no("ConfigApplied", "VersionDiffers", "v1.12.4")),
-			degraded,
-			"VersionDiffers: v1.12.4",
-			failed,
-		},
-		"MachineForeign": {
-			kind,
-			object(kind, no("Ready", "Unavailable", ""), synced, no("Reachable", "ForeignCluster", "another PKI")),
-			degraded,
-			"ForeignCluster: another PKI",
-			failed,
-		},
-		"MachineCannotBeRead": {
-			kind,
-			object(kind, ready, no("Synced", "ReconcileError", "boom"), inSync),
-			degraded,
-			"ReconcileError: boom",
-			inProgress,
-		},
-		"MachinePaused": {kind, object(kind, ready, no("Synced", "ReconcilePaused", ""), inSync), suspended, "Paused: the resource " +
-			"is not reconciled", inProgress},
-		"MachineChanged": {kind, object(kind, ready, synced, inSync, changed), progressing, "The provider has not reconciled the latest " +
-			"change yet", inProgress},
-		"MachineDeleteAsked": {kind, object(kind, ready, synced, inSync, deleted), progressing, "Deleting: the provider has not reported " +
-			"the removal status yet", inProgress},
-		"MachineDraining": {
-			kind,
-			object(kind, ready, synced, inSync, deleted, yes("Removal", "Drain", "Node cp-1 is drained")),
-			progressing,
-			"Drain: Node cp-1 is drained",
-			inProgress,
-		},
-		"MachineDrainBlocked": {
-			kind,
-			object(kind, ready, synced, inSync, deleted, no("Removal", "DrainBlocked", "budget web")),
-			progressing,
-			"DrainBlocked: budget web",
-			inProgress,
-		},
-		"MachineRefused": {
-			kind,
-			object(kind, ready, synced, inSync, deleted, no("Removal", "QuorumWouldBreak", "1 of 2")),
-			degraded,
-			"QuorumWouldBreak: 1 of 2",
-			failed,
-		},
-		"MachineNotWiped": {
-			kind,
-			object(kind, ready, synced, inSync, deleted, no("Removal", "DiskNotWiped", "accept it")),
-			degraded,
-			"DiskNotWiped: accept it",
-			failed,
-		},
-		"MachineOfTeardown": {
-			kind,
-			object(kind, no("Ready", "Teardown", ""), synced, no("Removal", "AwaitingWorkers", "worker-1 first")),
-			progressing,
-			"AwaitingWorkers: worker-1 first",
-			inProgress,
-		},
-	}
-}
-
-func clusterSamples() map[string]sample {
-	kind := v1alpha1.TalosClusterKind
-	ready, synced := yes("Ready", "Available", ""), yes("Synced", "ReconcileSuccess", "")
-	return map[string]sample{
-		"ClusterReady": {
-			kind,
-			object(kind, ready, synced, no("Transitioning", "StableControlPlaneCount", ""), yes("EtcdHealthy", "AllMembersHealthy", "")),
+			with(append(lost, no("InService", reasons.OutOfService, "cp-2"))...),
 			healthy,
-			"",
+			"OutOfService: cp-2",
 			current,
 		},
-		"ClusterBootstrapping": {kind, object(kind, no("Ready", "Bootstrapping", "sent to cp-1"), synced), progressing, "Bootstrapping: " +
-			"sent to cp-1", inProgress},
-		"ClusterTransitioning": {
-			kind,
-			object(kind, ready, synced, yes("Transitioning", "EvenControlPlaneCount", "4")),
-			progressing,
-			"EvenControlPlaneCount: 4",
-			inProgress,
-		},
-		"ClusterMemberJoining": {
-			kind, object(kind, ready, synced, no("EtcdHealthy", reasons.MemberJoining, "cp-3")), progressing, "MemberJoining: cp-3", current,
-		},
-		"ClusterOneMemberSick": {kind, object(kind, ready, synced, no("EtcdHealthy", "Degraded", "cp-3")), degraded, "Degraded: cp-3", current},
-		"ClusterWithoutQuorum": {kind, object(kind, no("Ready", "QuorumLost", "1 of 3"), synced), degraded, "QuorumLost: 1 of 3", failed},
-		"ClusterGoingDown": {
-			kind,
-			object(kind, synced, deleted, no("Removal", "AwaitingMachines", "3 left")),
-			progressing,
-			"AwaitingMachines: 3 left",
-			inProgress,
-		},
-		"ClusterWithoutPKI": {kind, object(kind, synced, deleted, no("Removal", "PKIMissing", "restore it")), degraded, "PKIMissing: " +
-			"restore it", failed},
+		"MachinePaused":      {kind, with(no("Synced", "ReconcilePaused", "")), suspended, notManaged, inProgress},
+		"MachineChanged":     {kind, with(changed), progressing, notReconciled, inProgress},
+		"MachineDeleteAsked": {kind, with(deleted), progressing, notReconciled, inProgress},
+		"MachineDraining":    {kind, with(deleted, yes("Removal", "Drain", "cp-2")), progressing, "Drain: cp-2", inProgress},
 	}
-}
-
-func topologySamples() map[string]sample {
-	const kind = "TalosTopologyClaim"
-	base := []change{
-		yes("Synced", "ReconcileSuccess", ""),
-		yes("Ready", "Available", ""),
-		yes("Valid", "Valid", ""),
-		yes("ClusterReady", "Available", ""),
-		yes(
-			"MachinesReady",
-			"AllReady",
-			"",
-		),
-		yes("MachinesUpToDate", "AllUpToDate", ""),
-		yes("MachinesListed", "AllListed", ""),
-		no("Removal", "NothingToRemove", ""),
-		yes("DeletionProtected", "Protected", ""),
-	}
-	observed := func(offset int64) change {
-		return yes("ClaimObserved", "SpecMatches", fmt.Sprintf("Generation %d", object(kind).GetGeneration()+offset))
-	}
-	with := func(more ...change) *unstructured.Unstructured {
-		return object(kind, slices.Concat(base, []change{observed(0)}, more)...)
-	}
-	const notReconciled = "Crossplane has not reconciled the latest change yet"
-	return map[string]sample{
-		"TopologyNotSeen": {kind, object(kind), progressing, "Crossplane has not reconciled the resource yet", inProgress},
-		"TopologyReady":   {kind, with(), healthy, "", current},
-		"TopologyChanged": {kind, with(changed), progressing, notReconciled, inProgress},
-		"ClaimUnobserved": {kind, object(kind, base...), progressing, notReconciled, inProgress},
-		"WithoutClaim":    {"TalosTopology", object("TalosTopology", base...), healthy, "", current},
-		"ClaimOnlySynced": {kind, with(observed(-1)), progressing, notReconciled, inProgress},
-		"ClaimCorrected":  {kind, with(observed(-1), no("Valid", "Invalid", "no count")), progressing, notReconciled, inProgress},
-		"ClaimUnreadable": {
-			kind, with(condition("ClaimObserved", "Unknown", "FatalError", ""), no("Valid", "Invalid", "x")), degraded, "Invalid: x", failed,
-		},
-		"ClaimDiffers": {kind, with(no("ClaimObserved", "SpecDiffers", "not yet")), progressing, notReconciled, inProgress},
-		"TopologyComesUp": {
-			kind,
-			with(no("Ready", "Creating", ""), no("ClusterReady", "Bootstrapping", "sent to cp-1")),
-			progressing,
-			"Bootstrapping: sent to cp-1",
-			inProgress,
-		},
-		"TopologyRollsOut":   {kind, with(no("MachinesUpToDate", "Behind", "cp-2")), progressing, "Behind: cp-2", inProgress},
-		"TopologyFailed":     {kind, with(no("MachinesUpToDate", "UpdateFailed", "cp-2")), degraded, "UpdateFailed: cp-2", failed},
-		"TopologyVMFailed":   {kind, with(no("VMsReady", "VMFailed", "quota")), degraded, "VMFailed: quota", failed},
-		"TopologyAddsVM":     {kind, with(no("VMsReady", "Provisioning", "w-1")), progressing, "Provisioning: w-1", inProgress},
-		"TopologyVMsRun":     {kind, with(yes("VMsReady", "Running", "")), healthy, "", current},
-		"TopologySplit":      {kind, with(no("ClusterReady", "EtcdSplit", "cp-2")), degraded, "EtcdSplit: cp-2", failed},
-		"TopologyAlarm":      {kind, with(no("ClusterReady", "EtcdAlarm", "NOSPACE")), degraded, "EtcdAlarm: NOSPACE", failed},
-		"TopologyWithoutPKI": {kind, with(no("ClusterReady", "PKIMissing", "prod")), degraded, "PKIMissing: prod", failed},
-		"TopologyMachineOut": {kind, with(no("MachinesReady", "NotReady", "cp-2")), progressing, "NotReady: cp-2", inProgress},
-		"TopologyInvalid": {kind, with(no("Valid", "Invalid", "Nothing is changed: no count")), degraded, "Invalid: Nothing is changed: " +
-			"no count", failed},
-		"TopologyKeeps":      {kind, with(no("MachinesListed", "KeptUnlisted", "cp-2 is kept")), degraded, "KeptUnlisted: cp-2 is kept", failed},
-		"TopologyRemoves":    {kind, with(yes("Removal", "Removing", "cp-2: Drain")), progressing, "Removing: cp-2: Drain", inProgress},
-		"TopologyWaits":      {kind, with(no("Removal", "AwaitingAdditions", "cp-4")), progressing, "AwaitingAdditions: cp-4", inProgress},
-		"TopologyRefused":    {kind, with(no("Removal", "Refused", "cp-2: NoLeader")), degraded, "Refused: cp-2: NoLeader", failed},
-		"TopologyBelowCount": {kind, with(no("Removal", "BelowCount", "2 of 3")), degraded, "BelowCount: 2 of 3", failed},
-		"TopologyNoQuorum":   {kind, with(no("ClusterReady", "QuorumLost", "1 of 3")), degraded, "QuorumLost: 1 of 3", failed},
-		"TopologyPaused": {
-			kind,
-			with(no("Synced", "ReconcilePaused", "")),
-			suspended,
-			"Paused: the resource is not reconciled",
-			inProgress,
-		},
-		"TopologyDeleted": {kind, with(deleted), progressing, "Deleting: each TalosMachine reports its removal status", inProgress},
-	}
-}
-
-// rolloutSamples returns clusters and machines that are healthy except for one condition.
-func rolloutSamples() map[string]sample {
-	cluster, machine := v1alpha1.TalosClusterKind, v1alpha1.TalosMachineKind
-	with := func(kind string, more ...change) *unstructured.Unstructured {
-		return object(kind, append([]change{yes("Ready", "Available", ""), yes("Synced", "ReconcileSuccess", "")}, more...)...)
-	}
-	rolling, sick := no("RolledOut", reasons.RollingOut, "1 of 3"), no("EtcdHealthy", "Degraded", "cp-3")
-	unread := condition("ConfigApplied", "Unknown", reasons.ConfigUnknown, "")
-	all := map[string]sample{
-		"ClusterRolledOut":           {cluster, with(cluster, yes("RolledOut", reasons.AllUpdated, "")), healthy, "", current},
-		"ClusterRollsOut":            {cluster, with(cluster, rolling), progressing, "RollingOut: 1 of 3", inProgress},
-		"ClusterRebootsControlPlane": {cluster, with(cluster, rolling, sick), progressing, "RollingOut: 1 of 3", inProgress},
-		"MachineConfigUnknown":       {machine, with(machine, unread), progressing, "ConfigUnknown", inProgress},
-	}
-	for _, failure := range []struct {
-		kind      string
+	type report struct {
 		condition xpv2.ConditionType
-		reasons   []xpv2.ConditionReason
-	}{
-		{cluster, "RolledOut", []xpv2.ConditionReason{reasons.Reverted, reasons.VersionDiffers, "RolloutStopped"}},
-		{cluster, "Ready", []xpv2.ConditionReason{"EtcdSplit", reasons.EtcdAlarm, reasons.PKIMissing}},
-		{machine, "ConfigApplied", []xpv2.ConditionReason{reasons.Reverted, reasons.RolledBack, "RolloutStopped", reasons.MachineNotAllowed}},
-		{machine, "ConfigApplied", []xpv2.ConditionReason{reasons.KeyNotEnrolled, reasons.LastKeyFailed}},
-		{machine, "Ready", []xpv2.ConditionReason{reasons.DiskLost, reasons.InstallStalled, reasons.ReturnedUnwiped}},
-	} {
-		for _, reason := range failure.reasons {
-			o := with(failure.kind, no(failure.condition, reason, "cp-2"))
-			all[failure.kind+string(reason)] = sample{failure.kind, o, degraded, string(reason) + ": cp-2", failed}
+		reason    xpv2.ConditionReason
+	}
+	add := func(argo, flux string, reports ...report) {
+		for _, r := range reports {
+			o := with(no(r.condition, r.reason, "cp-2"))
+			if r.condition == v1alpha1.TypeRemoval {
+				deleted(o)
+			}
+			all["Machine"+string(r.reason)] = sample{kind, o, argo, string(r.reason) + ": cp-2", flux}
+		}
+	}
+	add(progressing, inProgress, report{"Ready", reasons.AwaitingApproval}, report{"ConfigApplied", reasons.WaitingForLock},
+		report{"Synced", "ReconcileError"}, report{"InService", reasons.LeavingService}, report{"Removal", reasons.DrainBlocked})
+	add(degraded, failed, report{"ConfigApplied", reasons.ConfigRejected}, report{"ConfigApplied", reasons.LastKeyFailed},
+		report{"Reachable", reasons.ForeignCluster}, report{"Ready", reasons.DiskLost}, report{"Removal", reasons.DiskNotWiped})
+	return all
+}
+
+// published sets a state, an activity unless that is empty, and problems of the form state/reason.
+func published(state v1alpha1.State, activity string, problems ...string) change {
+	return func(u *unstructured.Unstructured) {
+		if set(u, string(state), "status", "state"); activity != "" {
+			set(u, activity, "status", "activity")
+		}
+		var list []any
+		for _, p := range problems {
+			state, reason, _ := strings.Cut(p, "/")
+			list = append(list, map[string]any{"state": state, "reason": reason, "message": "cp-2"})
+			set(u, list, "status", "problems")
+		}
+	}
+}
+
+// stateSamples returns the same states for each kind that publishes one.
+func stateSamples() map[string]sample {
+	const updating, cni, paused = "Updating cp-2", "Blocked/WaitingForCNI", "Blocked/RolloutPaused"
+	all := map[string]sample{}
+	for _, kind := range []string{v1alpha1.TalosClusterKind, topology.KindTopology, topology.KindLegacyTopology, topology.KindClaim} {
+		with := func(more ...change) *unstructured.Unstructured {
+			base := []change{yes("Synced", "ReconcileSuccess", ""), yes("ClaimObserved", "SpecMatches", "Generation 1")}
+			return object(kind, append(base, more...)...)
+		}
+		done := published("Healthy", "")
+		for name, s := range map[string]sample{
+			"NotSeen":      {kind, object(kind), progressing, notReconciled, inProgress},
+			"WithoutState": {kind, with(), progressing, "", inProgress},
+			"Healthy":      {kind, with(done), healthy, "Healthy", current},
+			"Edited":       {kind, with(done, changed), progressing, notReconciled, inProgress},
+			"Corrected":    {kind, with(published("Blocked", "", "Blocked/Reverted"), changed), progressing, notReconciled, inProgress},
+			"Deleted":      {kind, with(done, deleted), progressing, "Deleting", inProgress},
+			"NotManaged":   {kind, with(done, no("Synced", "ReconcilePaused", "")), suspended, notManaged, inProgress},
+			"Changing":     {kind, with(published("Changing", updating)), progressing, updating, inProgress},
+			"Waiting":      {kind, with(published("Waiting", "", "Waiting/OutsideWindow")), progressing, "OutsideWindow: cp-2", inProgress},
+			"Paused":       {kind, with(published("Blocked", "", paused)), suspended, "RolloutPaused: cp-2", inProgress},
+			"Blocked":      {kind, with(published("Blocked", updating, paused, "Blocked/Reverted")), degraded, "Reverted: cp-2", failed},
+			"Degraded":     {kind, with(published("Degraded", "", "Degraded/Unreachable")), degraded, "Unreachable: cp-2", failed},
+			"WithoutCNI":   {kind, with(published("Blocked", "", cni)), healthy, "WaitingForCNI: cp-2", current},
+			"BeforeCNI":    {kind, with(published("Blocked", updating, cni)), progressing, updating, inProgress},
+		} {
+			all[kind+name] = s
 		}
 	}
 	return all
+}
+
+// claimSamples returns claims whose state may describe an earlier spec.
+func claimSamples() map[string]sample {
+	const kind = topology.KindClaim
+	with := func(more ...change) *unstructured.Unstructured {
+		return object(kind, append([]change{yes("Synced", "ReconcileSuccess", ""), published("Healthy", "")}, more...)...)
+	}
+	earlier, invalid := yes("ClaimObserved", "SpecMatches", "Generation 0"), no("Valid", "Invalid", "no count")
+	return map[string]sample{
+		"ClaimUnobserved": {kind, with(), progressing, notReconciled, inProgress},
+		"ClaimOnlySynced": {kind, with(earlier), progressing, notReconciled, inProgress},
+		"ClaimCorrected":  {kind, with(earlier, invalid), progressing, notReconciled, inProgress},
+		"ClaimDiffers":    {kind, with(no("ClaimObserved", "SpecDiffers", "not yet")), progressing, notReconciled, inProgress},
+		"ClaimUnreadable": {kind, with(condition("ClaimObserved", "Unknown", "FatalError", ""), invalid), degraded, "Invalid: no count", failed},
+	}
 }
 
 func operationSamples() map[string]sample {
@@ -380,36 +227,5 @@ func deleted(u *unstructured.Unstructured) {
 func set(u *unstructured.Unstructured, value any, path ...string) {
 	if err := unstructured.SetNestedField(u.Object, value, path...); err != nil {
 		panic(err) // A sample that is wrong in itself.
-	}
-}
-
-// TestRemovalWaitReasonsMapToHealth proves that both tools know what a removal may wait for by itself. What they do not know needs a person.
-func TestRemovalWaitReasonsMapToHealth(t *testing.T) {
-	argo, flux := loadLua(t), loadExpressions(t)
-	goOn := []xpv2.ConditionReason{
-		reasons.ClusterTransitioning, reasons.WaitingForLock, reasons.DrainBlocked, reasons.OutcomeUnknown,
-		reasons.WaitingForVolumes, reasons.Held, reasons.WaitingForAbsence, reasons.MachineBusy,
-		reasons.WaitingForReset, reasons.AwaitingWorkers, reasons.AwaitingOtherMachines, reasons.MoveVirtualIP, reasons.WaitingForAPIServer,
-		reasons.CheckUnmet, reasons.RolloutPaused,
-	}
-	needPeople := []xpv2.ConditionReason{
-		reasons.MachineUnreachable, reasons.DiskNotWiped, reasons.NodeUnknown, reasons.NotAllowed,
-		reasons.LastControlPlane, reasons.BelowDeclaredCount, reasons.OtherMemberUnhealthy, "NeverHeardOf",
-	}
-	kind := v1alpha1.TalosMachineKind
-	check := func(reason xpv2.ConditionReason, wantArgo, wantFlux string) {
-		o := object(kind, yes("Synced", "ReconcileSuccess", ""), deleted, no(v1alpha1.TypeRemoval, reason, "why"))
-		if got, _ := argo.health(t, o); got != wantArgo {
-			t.Errorf("Argo CD says %s of a removal that waits because of %s, want %s", got, reason, wantArgo)
-		}
-		if got := flux.status(t, o); got != wantFlux {
-			t.Errorf("Flux says %s of a removal that waits because of %s, want %s", got, reason, wantFlux)
-		}
-	}
-	for _, r := range goOn {
-		check(r, progressing, inProgress)
-	}
-	for _, r := range needPeople {
-		check(r, degraded, failed)
 	}
 }

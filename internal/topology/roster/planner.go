@@ -131,7 +131,7 @@ func Observe(name string, o *v1alpha1.TalosMachine) planner.Machine {
 	m := planner.Machine{
 		Entry: entryOf(name, o.GetLabels()[topology.LabelPool], p), UID: string(o.GetUID()), Created: o.GetCreationTimestamp().Time,
 		Deleting: meta.WasDeleted(o), Allowed: annotations[v1alpha1.AnnotationAllowDelete] == "true",
-		HasVM: annotations[topology.AnnotationVM] != "", Disposable: p.Reset.Disposable, Held: meta.IsPaused(o),
+		HasVM: annotations[topology.AnnotationVM] != "", Disposable: p.Reset.Disposable, Held: meta.IsPaused(o) || p.OutOfService,
 		Orphaned: o.GetManagementPolicies() != nil && o.LeftAlone(), // The API server defaults missing policies to all actions.
 		Voteless: p.Role == v1alpha1.RoleControlPlane && o.IsVoteless(), RemovesMember: p.Unreachable.Policy == v1alpha1.UnreachableRemoveMember,
 		Ready: ConditionOf(o, xpv2.TypeReady), Reachable: ConditionOf(o, v1alpha1.TypeReachable),
@@ -141,7 +141,8 @@ func Observe(name string, o *v1alpha1.TalosMachine) planner.Machine {
 	m.WasNamed = annotations[topology.AnnotationNamedInRemovals] != ""
 	m.Talos, m.LocalData = o.Status.AtProvider.TalosVersion, localDataOf(o)
 	m.PinnedUUID, _, _ = strings.Cut(o.PinnedUUID(), "+")
-	m.Joined = m.Ready.True() || (m.Reachable.Status == string(corev1.ConditionFalse) && o.Status.AtProvider.NodeName != "")
+	isAbsent := p.OutOfService || m.Reachable.Status == string(corev1.ConditionFalse)
+	m.Joined = m.Ready.True() || (isAbsent && o.Status.AtProvider.NodeName != "")
 	m.HasJoined = m.Joined || annotations[v1alpha1.AnnotationJoined] != ""
 	for key := range annotations {
 		m.Held = m.Held || strings.HasPrefix(key, v1alpha1.AnnotationHoldPrefix)

@@ -116,6 +116,7 @@ func parameters(pool topology.Settings, m topology.Machine, role v1alpha1.Machin
 	return v1alpha1.TalosMachineParameters{
 		Role:                   role,
 		Approved:               m.Approved,
+		OutOfService:           m.OutOfService,
 		Address:                m.Address,
 		MaintenanceAddress:     m.MaintenanceAddress,
 		UUID:                   m.UUID,

@@ -31,6 +31,9 @@ spec:
   scope: LegacyCluster
   versions:
   - additionalPrinterColumns:
+    - jsonPath: .status.state
+      name: STATE
+      type: string
     - jsonPath: .status.conditions[?(@.type=='Valid')].status
       name: VALID
       type: string
@@ -1034,6 +1037,11 @@ spec:
                               type: array
                               x-kubernetes-list-type: atomic
                           type: object
+                        outOfService:
+                          description: |-
+                            OutOfService takes the machine out of service for a repair. The provider drains its Node, and you can then turn it off. Rollouts
+                            continue without it. Remove the field to return the machine. Default: false.
+                          type: boolean
                         reset:
                           description: Reset configures which volumes are wiped when
                             a machine is removed. The value on a machine replaces
@@ -2207,6 +2215,11 @@ spec:
                                 type: array
                                 x-kubernetes-list-type: atomic
                             type: object
+                          outOfService:
+                            description: |-
+                              OutOfService takes the machine out of service for a repair. The provider drains its Node, and you can then turn it off. Rollouts
+                              continue without it. Remove the field to return the machine. Default: false.
+                            type: boolean
                           reset:
                             description: Reset configures which volumes are wiped
                               when a machine is removed. The value on a machine replaces
@@ -2826,6 +2839,11 @@ spec:
             description: A TalosTopologyStatus represents the observed state of a
               topology.
             properties:
+              activity:
+                description: Activity names the work that is advancing, such as "Removing
+                  prod-cp-2". Other work can advance while the state is Blocked or
+                  Degraded.
+                type: string
               cluster:
                 description: Cluster is the name of the TalosCluster, in the namespace
                   of the topology or of its claim.
@@ -2871,6 +2889,41 @@ spec:
                   of the composed resources (Responsive=False). Each update is an event that lets the circuit breaker close after its cooldown.
                 format: date-time
                 type: string
+              problems:
+                description: Problems lists up to 20 causes of the states Degraded,
+                  Blocked and Waiting, in that order.
+                items:
+                  description: A Problem is one cause of a state.
+                  properties:
+                    message:
+                      description: Message describes the cause and the next step.
+                      type: string
+                    object:
+                      description: Object is the affected object as kind/name.
+                      type: string
+                    others:
+                      description: Others is the number of further objects with the
+                        same reason that are not listed.
+                      type: integer
+                    reason:
+                      description: Reason is a reason from the reference of conditions.
+                      type: string
+                    since:
+                      description: Since is when the problem was first listed.
+                      format: date-time
+                      type: string
+                    state:
+                      description: State is Degraded, Blocked or Waiting.
+                      type: string
+                  required:
+                  - message
+                  - object
+                  - reason
+                  - since
+                  - state
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
               refusedVMs:
                 description: RefusedVMs lists the VMs that the API server has refused
                   recently.
@@ -2898,6 +2951,11 @@ spec:
                 x-kubernetes-list-type: atomic
               removing:
                 description: Removing is the name of the machine that is being removed.
+                type: string
+              state:
+                description: |-
+                  State is Healthy (all requested work is done), Changing (work is advancing), Waiting (work resumes without you), Blocked (work needs
+                  you) or Degraded (something has failed). It describes the generation in the condition Synced.
                 type: string
               upToDate:
                 description: UpToDate is the number of machines that run the desired

@@ -185,7 +185,7 @@ func SetCordoned(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	if node, known := m.Node.Get(); ok && known {
 		mg.Status.AtProvider.Cordoned = node.OwnCordon
 	}
-	if o.Result == step.Acted && (o.Step == step.Cordon || o.Step == step.Uncordon) {
+	if o.Result == step.Acted && (o.Step == step.Cordon || o.Step == step.Uncordon || o.Step == step.TakeOut) {
 		mg.Status.AtProvider.Cordoned = o.Step == step.Cordon
 	}
 }

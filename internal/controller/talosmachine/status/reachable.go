@@ -2,6 +2,9 @@ package status
 
 import (
 	"fmt"
+	"net"
+	"slices"
+	"strings"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
@@ -11,6 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
 // MarkReachable reports a machine that has responded.
@@ -23,8 +27,8 @@ func MarkReachable(mg *v1alpha1.TalosMachine, mode facts.Mode) {
 		"cluster")
 }
 
-// MarkUnreachable reports a connection error in the Reachable condition.
-func MarkUnreachable(mg *v1alpha1.TalosMachine, err error) {
+// MarkUnreachable reports a connection error in the Reachable condition. node is the Node of the machine, if it is known.
+func MarkUnreachable(mg *v1alpha1.TalosMachine, node facts.Node, err error) {
 	classes := map[talos.Class]xpv2.ConditionReason{
 		talos.WrongCluster:        reasons.ForeignCluster,
 		talos.CertificateRequired: reasons.ForeignCluster,
@@ -33,9 +37,26 @@ func MarkUnreachable(mg *v1alpha1.TalosMachine, err error) {
 	}
 	reason, ok := classes[talos.ClassOf(err)]
 	if !ok {
-		reason = reasons.Unreachable
+		MarkStateUnknown(mg, reasons.Unreachable, conditions.Sentence(err)+silenceAdvice(mg, node))
+		return
 	}
 	MarkStateUnknown(mg, reason, conditions.Sentence(err)+unreachableAdvice[reason])
+}
+
+// silenceAdvice returns the next step for a machine that does not respond, as a message suffix.
+func silenceAdvice(mg *v1alpha1.TalosMachine, node facts.Node) string {
+	at, _ := address.Parse(mg.Spec.ForProvider.Address) // Admission has validated it.
+	isNotIP := func(a string) bool { return net.ParseIP(a) == nil }
+	others := slices.DeleteFunc(slices.Clone(node.Addresses), isNotIP)
+	switch {
+	case node.Ready && len(others) > 0 && !isNotIP(at.Host()) && !slices.Contains(others, at.Host()):
+		return fmt.Sprintf(". Node %s is Ready at %s. If the address has changed, correct spec.forProvider.address", node.Name,
+			strings.Join(others, ", "))
+	case mg.Status.AtProvider.UUID == "":
+		return ". The machine has never responded. Check that it runs Talos at spec.forProvider.address"
+	}
+	return ". Check the power and the network of the machine. For a repair, set spec.forProvider.outOfService. If it is permanently lost, " +
+		"remove it"
 }
 
 // unreachableAdvice holds the next step for a machine that responds but fails authentication.
@@ -59,7 +80,13 @@ func MarkStateUnknown(mg *v1alpha1.TalosMachine, reason xpv2.ConditionReason, me
 	if was.Reason == "" || (was.Status == corev1.ConditionUnknown && was.Reason != reasons.ConfigUnknown) {
 		return
 	}
-	at.Config = v1alpha1.MachineConfigObservation{State: v1alpha1.ConfigUnknown, Undone: at.Config.Undone, Origin: at.Config.Origin}
+	last := at.Config
+	at.Config = v1alpha1.MachineConfigObservation{
+		State: v1alpha1.ConfigUnknown, Undone: last.Undone, Origin: last.Origin, LastInSync: last.LastInSync,
+	}
+	if was.Status == corev1.ConditionTrue && reason == reasons.Unreachable {
+		at.Config.LastInSync = v1alpha1.SpecRevision(last.ClusterGeneration, was.ObservedGeneration, last.Kubelets, last.Rotation)
+	}
 	SetCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionUnknown, reasons.LastKnown,
 		fmt.Sprintf("The machine is unreachable or cannot be identified; see the Reachable condition. Last known: %s: %s",
 			was.Reason, was.Message))

@@ -39,6 +39,9 @@ func MarkReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, fmt.Sprintf("The machine is in stage %q", live.Stage))
 	case !live.Ready && f.Bootstrapped == "":
 		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The machine is waiting for the cluster to be bootstrapped")
+	case live.AwaitsNode && lacksNetwork(m):
+		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.WaitingForCNI, "The Node is waiting for a CNI. If the cluster has "+
+			"none, use its kubeconfig to install one. Resumes automatically when the CNI runs on the Node")
 	case !live.Ready:
 		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable,
 			"Talos reports that the machine is not ready: "+strings.Join(o.Unmet, "; ")+problem)
@@ -49,6 +52,11 @@ func MarkReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 		markNodeReady(mg, m)
 	}
 	addVolumeErrors(mg)
+}
+
+func lacksNetwork(m facts.Machine) bool {
+	node, _ := m.Node.Get()
+	return node.LacksNetwork
 }
 
 // markNodeReady reports whether the Node of a healthy machine can take workloads.

@@ -44,8 +44,11 @@ func MarkRemovable(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) 
 		SetCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionFalse, xpv2.ConditionReason(r.Reason), r.Error())
 		return
 	}
-	SetCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Removable, "All guards would currently allow the removal of this "+
-		"machine")
+	message := "The etcd and volume guards would currently allow the removal of this machine"
+	if wait, ok := removal.FirstWait(f, m).(step.Wait); ok {
+		message += ", but it would not finish yet. " + wait.Message
+	}
+	SetCondition(mg, v1alpha1.TypeRemovable, corev1.ConditionTrue, reasons.Removable, message)
 }
 
 // checkData skips the local PersistentVolumes until the removal is allowed or requested, because only then are they read.

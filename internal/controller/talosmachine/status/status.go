@@ -5,6 +5,7 @@ package status
 import (
 	"slices"
 	"strings"
+	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
@@ -30,10 +31,11 @@ func SetCondition(mg *v1alpha1.TalosMachine, t xpv2.ConditionType, s corev1.Cond
 	mg.SetConditions(conditions.Stamp(condition, mg, metav1.Now().Time))
 }
 
-// KeepTransitionTimes restores the transition time of unchanged conditions. Observe reports drift and Update then reports the wait. If
-// that counted as a transition, every reconcile would write thousands of waiting machines and lose the start time of the wait.
-func KeepTransitionTimes(mg *v1alpha1.TalosMachine, before []xpv2.Condition) {
+// SetTransitionTimes sets the time of the conditions that differ from those at the start of the reconcile, and restores the others. Observe
+// reports drift and Update then reports the wait. If that counted as a transition, every reconcile would write thousands of waiting machines.
+func SetTransitionTimes(mg *v1alpha1.TalosMachine, before []xpv2.Condition, now time.Time) {
 	for i, c := range mg.Status.Conditions {
+		mg.Status.Conditions[i].LastTransitionTime = metav1.NewTime(now)
 		if same := slices.IndexFunc(before, c.Equal); same >= 0 {
 			mg.Status.Conditions[i].LastTransitionTime = before[same].LastTransitionTime
 		}

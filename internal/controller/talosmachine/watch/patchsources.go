@@ -23,7 +23,7 @@ type patchSource struct {
 }
 
 // patchSources enqueues machines when a source of their patches changes. These objects belong to users and are not cached. Instead, the
-// version of each source is read once per poll interval, regardless of how many machines use it.
+// version of each source is read once per poll interval, regardless of how many machines use it. sourceEvents only reduces the delay.
 type patchSources struct {
 	finder   finder
 	reader   client.Reader // uncached
@@ -57,7 +57,7 @@ func (s *patchSources) Start(ctx context.Context) error {
 // since a reconcile read it. The first poll is an exception, because no reconcile has read a source yet.
 func (s *patchSources) checkSources(ctx context.Context) {
 	seen := map[patchSource]string{}
-	for source, machines := range s.machinesBySource(ctx) {
+	for source, machines := range s.machinesBySource(ctx, metav1.NamespaceAll) {
 		is, err := s.version(ctx, source)
 		if err != nil { // A reconcile that needs the source reports the error.
 			is = s.versions[source]
@@ -85,9 +85,9 @@ func (s *patchSources) version(ctx context.Context, source patchSource) (string,
 }
 
 // machinesBySource returns the watched machines that use each source. Unwatched machines detect changes in their own polls.
-func (s *patchSources) machinesBySource(ctx context.Context) map[patchSource][]*v1alpha1.TalosMachine {
+func (s *patchSources) machinesBySource(ctx context.Context, namespace string) map[patchSource][]*v1alpha1.TalosMachine {
 	clusters := &v1alpha1.TalosClusterList{}
-	if err := s.finder.cached.List(ctx, clusters, client.UnsafeDisableDeepCopy); err != nil {
+	if err := s.finder.cached.List(ctx, clusters, client.InNamespace(namespace), client.UnsafeDisableDeepCopy); err != nil {
 		return nil
 	}
 	users := map[patchSource][]*v1alpha1.TalosMachine{}

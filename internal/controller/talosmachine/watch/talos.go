@@ -9,6 +9,7 @@ import (
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	"golang.org/x/time/rate"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -49,6 +50,9 @@ type Machines struct {
 	counts map[types.NamespacedName]int
 	// polled holds the machines that currently cannot be watched.
 	polled map[types.UID]bool
+	// probes holds the functions that end the probes of unreachable machines.
+	probes     map[types.UID]context.CancelFunc
+	probeLimit *rate.Limiter
 }
 
 // IdleClusters is the part of idle.Poller that the watches use.
@@ -78,6 +82,7 @@ func NewMachines(c clock.Clock, clusters IdleClusters) *Machines {
 	return &Machines{
 		events: make(chan event.GenericEvent), broken: make(chan event.GenericEvent), clock: c, backoff: tries, idle: clusters,
 		watches: map[types.UID]*machineWatch{}, counts: map[types.NamespacedName]int{}, polled: map[types.UID]bool{},
+		probes: map[types.UID]context.CancelFunc{}, probeLimit: rate.NewLimiter(probeRate, probeRate),
 	}
 }
 
@@ -259,6 +264,7 @@ func (w *Machines) Forget(id types.UID) {
 	defer w.recordMetrics()
 	w.forget(id)
 	delete(w.polled, id)
+	w.stopProbe(id)
 	w.backoff.DeleteEntry(string(id))
 }
 

@@ -58,7 +58,11 @@ func New(cached client.Reader, indexer client.FieldIndexer, c clock.Clock, polle
 
 // Start adds the background tasks to the manager. poll is how often the sources of patches are checked.
 func (s Sources) Start(mgr manager.Manager, c clock.WithTicker, poll time.Duration) error {
-	for _, r := range []manager.Runnable{s.Nodes, s.Machines, newPatchSources(s.finder, mgr.GetAPIReader(), s.Machines, c, poll)} {
+	patches := newPatchSources(s.finder, mgr.GetAPIReader(), s.Machines, c, poll)
+	for _, r := range []manager.Runnable{
+		s.Nodes, s.Machines, patches,
+		sourceEvents{patches, mgr.GetConfig(), "Secret", "secrets"}, sourceEvents{patches, mgr.GetConfig(), "ConfigMap", "configmaps"},
+	} {
 		if err := mgr.Add(r); err != nil {
 			return fmt.Errorf("cannot add a runnable of the TalosMachine controller: %w", err)
 		}

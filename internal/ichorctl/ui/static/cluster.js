@@ -1,6 +1,6 @@
 // The cluster page: problems, activity, etcd and the control plane, worker pools, VMs, events and removal previews.
 import { clock, count, el, list, only, short, since, words } from "./dom.js";
-import { busyIn, clusterLooks, lookOf, machineLooks, mark, planLooks } from "./looks.js";
+import { clusterLooks, labelOf, lookOf, machineLooks, machinesOf, mark, planLooks } from "./looks.js";
 import { ring } from "./ring.js";
 
 // A pool with more machines than this is rendered as a grid of icons, without names.
@@ -30,13 +30,13 @@ export function frame(root) {
 
 // draw renders a cluster into its frame. The open callback shows the details of a machine.
 export function draw(f, c, open) {
-  const busy = busyIn(c);
-  const withLook = (m) => ({ m, look: lookOf(m, busy), leads: c.etcd.leader === m.name });
+  const withLook = (m) => ({ m, look: lookOf(m), leads: c.etcd.leader === m.name });
   only(f.head, { ...c, events: 0, operations: 0, lock: 0, rollout: 0 }, head);
   f.problemsPart.hidden = !c.problems?.length;
   list(f.problems, c.problems ?? [], (p) => `${p.object} ${p.reason}`, problem);
   list(f.now, activities(c), (g) => g.key, (g) => g.draw(g));
-  only(f.picture, c.etcd, ring);
+  const labels = Object.fromEntries(c.controlPlanes.map((m) => [m.name, labelOf(m)]));
+  only(f.picture, { ...c.etcd, labels }, ring);
   list(f.controlPlanes, c.controlPlanes.map(withLook), (x) => x.m.name, (x) => row(x, open));
   list(f.pools, (c.pools ?? []).map((p) => p.name), (name) => name, poolFrame);
   (c.pools ?? []).forEach((p, i) => pool(f.pools.children[i], p, p.machines.map(withLook), open));
@@ -49,7 +49,7 @@ export function draw(f, c, open) {
 }
 
 function head(c) {
-  const all = [...c.controlPlanes, ...(c.pools ?? []).flatMap((p) => p.machines)];
+  const all = machinesOf(c);
   const of = clusterLooks[c.state];
   const fact = (name, ...value) => value.some(Boolean) && el("div", {}, el("dt", {}, name), el("dd", {}, ...value));
   return el("div", {},
@@ -64,9 +64,11 @@ function head(c) {
 
 export const arrow = (versions) => versions?.replaceAll("->", "→");
 
+export const subject = (p) => short(p.object) + (p.others ? ` and ${p.others} more` : "");
+
 function problem(p) {
-  return el("li", {}, mark({ mark: "!", look: "bad" }),
-    el("div", {}, el("h3", {}, short(p.object), " ", el("span", { class: "reason" }, p.reason), " ", since(p.since)), el("p", {}, p.message)));
+  return el("li", {}, mark(clusterLooks[p.state] ?? clusterLooks.Blocked),
+    el("div", {}, el("h3", {}, subject(p), " ", el("span", { class: "reason" }, p.reason), " ", since(p.since)), el("p", {}, p.message)));
 }
 
 // activities returns all work in progress, each item with its render function.
@@ -76,18 +78,22 @@ function activities(c) {
   if (c.deleting) add("deleting", () => work("Cluster teardown in progress"));
   if (c.pending) add("pending", (g) => work("The TalosCluster does not exist", reason(g.a), el("p", {}, g.a.message)), { a: c.pending });
   if (c.vmActivity) add("vms", (g) => work("VMs", reason(g.a), el("p", {}, g.a.message)), { a: c.vmActivity });
-  if (c.paused) add("paused", (g) => work("Paused", undefined, el("p", {}, `Disruptions are paused: ${g.why}`)), { why: c.paused });
-  const leaving = [...c.controlPlanes, ...(c.pools ?? []).flatMap((p) => p.machines)].filter((m) => m.removal);
+  for (const p of c.waits ?? []) add(`wait ${p.object} ${p.reason}`, (g) => work(subject(g.p), reason(g.p), el("p", {}, g.p.message)), { p });
+  if (c.paused) add("paused", (g) => work("Paused", undefined, el("p", {}, `Disruptions are paused: ${g.why}`), resume(g.how)), { why: c.paused, how: c.resume });
+  const leaving = machinesOf(c).filter((m) => m.removal);
   for (const m of leaving) add(`removal ${m.name}`, removal, { m, locked: c.lock?.holder === `TalosMachine/${m.name}` });
   if (c.rollout) add("rollout", rollout, { r: c.rollout });
   for (const o of c.operations ?? []) add(`operation ${o.name}`, operation, { o });
   const listed = [...leaving.map((m) => `TalosMachine/${m.name}`), ...(c.operations ?? []).map((o) => `TalosOperation/${o.name}`)];
   if (c.lock && !listed.includes(c.lock.holder)) add("lock", (g) => work(`lock held by ${short(g.lock.holder)} (${g.lock.for})`, since(g.lock.since, "for ")), { lock: c.lock });
+  if (!all.length && c.activity) add("activity", (g) => work(g.text), { text: c.activity });
   if (!all.length) add("none", () => el("li", { class: "faint" }, "No work is in progress."));
   return all;
 }
 
 const reason = (activity) => activity.reason && el("span", { class: "reason" }, activity.reason);
+
+const resume = (command) => command && el("p", {}, "To resume, run: ", el("code", {}, command));
 
 function work(title, aside, ...rest) {
   return el("li", {}, el("h3", {}, title[0].toUpperCase() + title.slice(1), " ", aside), ...rest);
@@ -107,11 +113,11 @@ function steps(names, current, border) {
 function removal({ m, locked }) {
   const r = m.removal;
   const border = r.steps.includes("LeaveEtcd") ? "LeaveEtcd" : "Reset";
-  const way = r.irreversible ? "The removal is past the point of no return." : `The removal can be canceled before “${words(border)}”.`;
-  return work(`removal of ${m.name}`, since(r.since, r.step ? "at this step for " : "waiting for "),
+  const way = r.irreversible ? "The removal is past the point of no return." : r.cancel && `${r.cancel}.`;
+  return work(`removal of ${labelOf(m)}`, since(r.since, r.step ? "at this step for " : "waiting for "),
     steps(r.steps, r.step, border),
     m.message && el("p", {}, m.stuck ? "The removal needs attention. See above." : m.message),
-    el("p", { class: "faint" }, way, locked ? " It holds the cluster lock." : " It is waiting for the cluster lock."));
+    el("p", { class: "faint" }, way, locked && " It holds the cluster lock."));
 }
 
 function rollout({ r }) {
@@ -129,10 +135,10 @@ function operation({ o }) {
     el("span", { class: "unseen" }, t.failed ? "failed: " : t.ended ? "done: " : "current: "), t.machine, t.failed && `: ${t.failed}`));
   const finished = ["Succeeded", "Failed", "Cancelled", "Rejected"].includes(o.phase);
   return work(`${words(o.kind)} ${o.name}`, since(o.since, `${o.phase.toLowerCase()}${o.progress ? `, ${o.progress}` : ""}, `, " ago"),
-    !finished && o.plan && verdict(o.plan),
+    !finished && !o.resume && o.plan && verdict(o.plan),
     !finished && o.plan?.steps?.length && el("p", { class: "faint" }, `Steps for each machine: ${o.plan.steps.map(words).join(" → ")}`),
     turns.length > 0 && el("ol", { class: "steps" }, turns),
-    o.message && o.message !== o.plan?.message && el("p", {}, o.message));
+    o.message && o.message !== o.plan?.message && el("p", {}, o.message), resume(o.resume));
 }
 
 export function verdict(p, allowed = "Ready to continue") {
@@ -143,12 +149,18 @@ export function verdict(p, allowed = "Ready to continue") {
     !ready && p.message && el("p", {}, p.message), !ready && p.wayOut && el("p", {}, p.wayOut));
 }
 
+// doing returns the short status of a machine. Crossplane's reason Unavailable only repeats that the machine is not ready.
+function doing(m, look) {
+  if (m.doing === "Unavailable") return machineLooks.unready.word;
+  return m.doing ? words(m.doing) : machineLooks[look].word;
+}
+
 // row renders a control plane machine as a button that opens its details.
 function row({ m, look, leads }, open) {
   const of = machineLooks[look];
   const etcd = leads ? "etcd leader" : { voter: "voter", learner: "learner", absent: "not an etcd member" }[m.etcd] ?? m.etcd;
   return el("li", {}, el("button", { type: "button", class: "row", "data-machine": m.name, click: () => open(m.name) },
-    mark(of), el("b", {}, m.name), el("span", {}, m.doing && look !== "ready" ? words(m.doing) : of.word, " ", m.doing && since(m.since)),
+    mark(of), el("b", {}, labelOf(m)), el("span", {}, doing(m, look), " ", m.doing && since(m.since)),
     el("span", { class: "faint" }, etcd), el("span", { class: "faint" }, m.talos)));
 }
 
@@ -173,10 +185,10 @@ function pool(part, p, machines, open) {
 
 function cell({ m, look, many }, open) {
   const of = machineLooks[look];
-  const label = m.doing ? words(m.doing) : of.word;
+  const label = doing(m, look);
   const button = { type: "button", class: "cell", tabindex: -1, "data-look": of.look, "data-machine": m.name, click: () => open(m.name) };
-  if (many) return el("button", { ...button, "aria-label": `${m.name}, ${label}`, title: `${m.name}: ${label}` }, look === "ready" ? "" : of.mark);
-  return el("button", button, mark(of), el("b", {}, m.name), el("span", { class: "faint" }, label));
+  if (many) return el("button", { ...button, "aria-label": `${labelOf(m)}, ${label}`, title: `${labelOf(m)}: ${label}` }, look === "ready" ? "" : of.mark);
+  return el("button", button, mark(of), el("b", {}, labelOf(m)), el("span", { class: "faint" }, label));
 }
 
 const isIdle = (v) => v.hasMachine && !v.outdated && (v.state ?? "Running") === "Running";
@@ -213,11 +225,11 @@ function moveFocus(e) {
 // removable groups machines by role and by the result of their removal check.
 function removable(c) {
   const groups = new Map();
-  for (const m of [...c.controlPlanes, ...(c.pools ?? []).flatMap((p) => p.machines)]) {
+  for (const m of machinesOf(c)) {
     if (!m.removable) continue;
-    const key = `${m.role} ${m.removable.verdict} ${m.removable.reason}`;
+    const key = `${m.role} ${m.removable.verdict} ${m.removable.verdict === "Ready" || m.removable.reason}`;
     if (!groups.has(key)) groups.set(key, { key, plan: m.removable, names: [] });
-    groups.get(key).names.push(m.name);
+    groups.get(key).names.push(labelOf(m));
   }
   return [...groups.values()];
 }
@@ -227,7 +239,7 @@ function plan({ plan: p, names }) {
   const who = names.length > 4 ? `${names.slice(0, 3).join(", ")} and ${names.length - 3} more` : names.join(", ");
   return el("li", {}, el("details", {},
     el("summary", {}, mark(planLooks[p.verdict]), el("b", {}, who), " ",
-      el("span", {}, ready ? "can be removed" : `blocked: ${words(p.reason)}`)),
+      el("span", {}, ready ? "can be removed" : p.reason === "BelowDeclaredCount" ? "needs a replacement first" : `cannot be removed now: ${words(p.reason)}`)),
     el("p", {}, p.message)));
 }
 

@@ -3,9 +3,10 @@ import { el } from "./dom.js";
 
 // Cluster states, from most to least severe.
 export const clusterLooks = {
-  Down: { mark: "✕", word: "down", look: "bad" },
-  Degraded: { mark: "!", word: "degraded", look: "bad" },
-  Unknown: { mark: "?", word: "not observed yet", look: "odd" },
+  Degraded: { mark: "✕", word: "degraded", look: "bad" },
+  Blocked: { mark: "!", word: "blocked", look: "bad" },
+  Unknown: { mark: "?", word: "unknown", look: "odd" },
+  Waiting: { mark: "…", word: "waiting", look: "wait" },
   Changing: { mark: "↻", word: "changing", look: "busy" },
   Healthy: { mark: "✓", word: "healthy", look: "good" },
 };
@@ -13,34 +14,30 @@ export const clusterLooks = {
 // Machine states, from most to least important.
 export const machineLooks = {
   stuck: { mark: "!", word: "needs attention", look: "bad" },
-  silent: { mark: "?", word: "unknown", look: "odd" },
+  unready: { mark: "?", word: "not ready", look: "odd" },
   leaving: { mark: "−", word: "being removed", look: "busy" },
   changing: { mark: "↻", word: "updating", look: "busy" },
   waits: { mark: "…", word: "waiting", look: "wait" },
+  out: { mark: "○", word: "out of service", look: "none" },
   fresh: { mark: "○", word: "not approved", look: "none" },
   ready: { mark: "✓", word: "ready", look: "good" },
 };
 
-// busyIn returns the names of the machines in a cluster that have work in progress.
-export function busyIn(cluster) {
-  const names = new Set(cluster.rollout?.changing ?? []);
-  const [kind, name] = (cluster.lock?.holder ?? "").split("/");
-  if (kind === "TalosMachine") names.add(name);
-  for (const o of cluster.operations ?? []) {
-    for (const t of o.turns ?? []) if (!t.ended) names.add(t.machine);
-  }
-  return names;
-}
-
 // lookOf returns the key in machineLooks for a machine.
-export function lookOf(m, busy) {
+export function lookOf(m) {
   if (m.stuck) return "stuck";
   if (m.removal) return "leaving";
   if (!m.approved) return "fresh";
-  if (busy.has(m.name) || (!m.ready && m.doing)) return "changing";
-  if (!m.ready) return "silent";
+  if (m.work === "OutOfService") return "out";
+  if (m.work === "Advancing") return "changing";
+  if (!m.ready) return "unready";
   return m.doing ? "waits" : "ready";
 }
+
+// labelOf returns the name of a machine as the user has written it.
+export const labelOf = (m) => m.shortName ?? m.name;
+
+export const machinesOf = (c) => [...c.controlPlanes, ...(c.pools ?? []).flatMap((p) => p.machines)];
 
 // Plan verdicts. A blocked plan is not shown as a problem, because it may only be waiting for other work.
 export const planLooks = {

@@ -1,15 +1,15 @@
 // The machine details dialog. It is updated while it is open.
 import { el, since, words } from "./dom.js";
 import { verdict, vmState } from "./cluster.js";
-import { busyIn, lookOf, machineLooks, mark } from "./looks.js";
+import { labelOf, lookOf, machineLooks, mark } from "./looks.js";
 
 export function details(c, m) {
-  const of = machineLooks[lookOf(m, busyIn(c))];
+  const of = machineLooks[lookOf(m)];
   const fact = (name, value) => value && el("div", {}, el("dt", {}, name), el("dd", {}, value));
   const vm = c.vms?.find((v) => v.machine === m.name);
   const events = (c.events ?? []).filter((e) => e.object === `TalosMachine/${m.name}`).slice(0, 5);
   return el("div", {},
-    el("div", { class: "title" }, el("h2", { id: "machine-name" }, m.name), el("p", { class: "state", "data-look": of.look }, mark(of), of.word)),
+    el("div", { class: "title" }, el("h2", { id: "machine-name" }, labelOf(m)), el("p", { class: "state", "data-look": of.look }, mark(of), of.word)),
     m.doing && el("p", {}, el("b", {}, words(m.doing)), " ", since(m.since, "for "), m.message && el("br"), m.message),
     el("dl", { class: "facts" },
       fact("Role", m.role === "controlplane" ? "control plane" : m.role), fact("Stage", m.stage), fact("Address", m.address), fact("Node", m.node),
