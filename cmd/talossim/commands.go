@@ -39,6 +39,17 @@ func newCommands(app *kingpin.Application) map[string]command {
 		return (&control.Client{Address: address}).SetPower(ctx, *powerMachine, *powerState == "on")
 	})
 
+	add(app.Command("add", "Add a machine in maintenance mode."), func(ctx context.Context, address string, stdout io.Writer) error {
+		m, err := (&control.Client{Address: address}).AddMachine(ctx)
+		if err == nil {
+			_, err = fmt.Fprintln(stdout, m.Name, m.Address)
+		}
+		return err
+	})
+	add(app.Command("cni", "Simulate the installation of a CNI."), func(ctx context.Context, address string, _ io.Writer) error {
+		return (&control.Client{Address: address}).InstallCNI(ctx)
+	})
+
 	rpcs := app.Command("rpcs", "List the Talos API calls that the machines received.")
 	since := rpcs.Flag("since", "List only calls with a higher sequence number.").Uint64()
 	mutating := rpcs.Flag("mutating", "List only mutating calls.").Bool()

@@ -65,6 +65,10 @@ func TestServeAndCommands(t *testing.T) {
 	}
 	call("fault", "m2", "api-down", "on")
 	call("power", "m1", "off")
+	call("cni")
+	if got := call("add"); !strings.HasPrefix(got, "m3 127.19.8.") {
+		t.Errorf("add: %s", got)
+	}
 	table := call("machines")
 	if !strings.Contains(table, "m1    127.19.8.11  off") || !strings.Contains(table, "api-down") {
 		t.Errorf("machines:\n%s", table)

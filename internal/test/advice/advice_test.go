@@ -93,6 +93,7 @@ var all = [][]story{
 	revertStories,
 	confirmStories,
 	accidentStories,
+	serviceStories,
 }
 
 func TestMain(m *testing.M) {

@@ -100,7 +100,8 @@ type world struct {
 
 	*fakecluster.Cluster
 
-	management *management
+	management      *management
+	hidesTopologies bool
 
 	t     *testing.T
 	clock *testclock.FakeClock
@@ -172,7 +173,7 @@ func newWorld(t *testing.T) *world {
 	w.kinds = apimeta.NewDefaultRESTMapper(nil)
 	w.installKind(vmKind, apimeta.RESTScopeNamespace)
 	w.management = newManagement(t)
-	w.Client = interceptor.NewClient(w.management, interceptor.Funcs{Create: w.intercept})
+	w.Client = interceptor.NewClient(w.management, interceptor.Funcs{Create: w.intercept, Get: w.read})
 	w.Cluster = fakecluster.NewDetailed(t, w.bundle.ClusterID(), w.clock)
 	w.KubeletVersion = kubernetesVersion
 	w.Kube.PrependReactor("*", "*", w.answer)

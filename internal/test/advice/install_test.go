@@ -14,6 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/test/nextstep"
 )
 
 const installing = "installing"
@@ -163,7 +164,7 @@ func (u *bringUp) checkConditions() {
 	for _, c := range all {
 		isPolicy := c.Type == v1alpha1.TypeTransitioning || c.Reason == reasons.NoSnapshotStore ||
 			(c.Type == v1alpha1.TypeRemovable && slices.Contains(removalPolicy, c.Reason))
-		hasAdvice := slices.ContainsFunc(begins.FindAllStringSubmatch(c.Message, -1), func(m []string) bool {
+		hasAdvice := slices.ContainsFunc(nextstep.Begins.FindAllStringSubmatch(c.Message, -1), func(m []string) bool {
 			return m[1] != "" && !strings.EqualFold(m[1], "approve")
 		})
 		isFailure := c.Type == xpv2.TypeSynced && c.Status == corev1.ConditionFalse

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/maesh/provider-ichor/internal/test/nextstep"
 )
 
 // speakers lists the packages whose messages appear in conditions and refusals.
@@ -220,82 +222,10 @@ func pattern(format string) *regexp.Regexp {
 	return regexp.MustCompile("(?s)(?i:" + strings.ReplaceAll(quoted, "\x00", ".*?") + ")")
 }
 
-// commands lists the imperative verbs that start a suggested action. A verb that is also a common noun includes the next word.
-var commands = []string{
-	"accept",
-	"add",
-	"allow",
-	"annotate",
-	"approve",
-	"boot it",
-	"bring",
-	"cancel",
-	"change",
-	"check",
-	"choose",
-	"compact",
-	"configure",
-	"correct",
-	"create",
-	"defragment",
-	"delete",
-	"disarm",
-	"finish",
-	"fix the problem",
-	"give",
-	"have a user",
-	"have an administrator",
-	"import",
-	"keep its",
-	"keep that",
-	"list",
-	"lower",
-	"move the cluster",
-	"omit",
-	"pin",
-	"power-cycle",
-	"put",
-	"re-create",
-	"reboot the",
-	"reduce",
-	"reinstall",
-	"rejoin",
-	"remove",
-	"rename",
-	"repair",
-	"replace",
-	"reset",
-	"restore",
-	"resume the",
-	"retry",
-	"roll it back",
-	"run",
-	"save",
-	"see",
-	"set",
-	"shorten",
-	"shut it",
-	"specify",
-	"take",
-	"try again",
-	"uncordon",
-	"undo",
-	"use",
-	"wait",
-	"wipe it",
-}
-
-// begins matches the start of an action. Group 1 is a command at the start of a clause. Group 2 is a phrase that describes a wait, or that
-// suggests an action without an imperative.
-var begins = regexp.MustCompile(
-	`(?i)(?:^|[.;:,] |\(|\bor |\band |\bthen )(?:(?:or|and|then|else) )*((?:` + strings.Join(commands, "|") + `)\b)` +
-		`|(waiting until|resumes automatically|can be taken|before spec|evicts them|is reset when|must (?:add the|correct|set its))`,
-)
-
 // waysIn returns the actions in a string. Each action extends to the next action or to the end of its sentence.
 func waysIn(s string) []*way {
 	var found []*way
-	all := begins.FindAllStringSubmatchIndex(s, -1)
+	all := nextstep.Begins.FindAllStringSubmatchIndex(s, -1)
 	for i, m := range all {
 		from, to := max(m[2], m[4]), len(s)
 		if i+1 < len(all) {

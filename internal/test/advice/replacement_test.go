@@ -52,6 +52,10 @@ func unchanged(*topologyv1.TalosTopologySpec) {}
 // growClass creates a topology whose control planes are VMs, and waits until they are ready.
 func (w *world) growClass(count int) {
 	withEndpoint(nil)(w)
+	w.growControlPlane(count)
+}
+
+func (w *world) growControlPlane(count int) {
 	w.topology.Spec.Endpoint, w.topology.Spec.ControlPlanes.Count = "https://192.0.2.100:6443", count
 	w.createPKI(map[string]string{v1alpha1.AnnotationClusterUID: "uid-of-" + cluster, v1alpha1.AnnotationEndpoints: w.topology.Spec.Endpoint})
 	w.await("the VMs have joined", func(w *world) bool { return w.told != nil && hasRunningVMs(w) && healthyVoters(count)(w) })

@@ -154,6 +154,7 @@ var proofs = []row{
 		"internal/decide/restore.Restore.recoverEtcd",
 		"internal/decide/restore.Restore.wipe",
 		"internal/decide/rotation.Next",
+		"internal/decide/service.Next",
 		"internal/decide/step.Target.Cordon",
 		"internal/decide/step.Target.Drain",
 		"internal/decide/step.Target.MoveLeadership",
@@ -178,6 +179,7 @@ var outside = []row{
 	{"internal/act.Actor.CompleteUntouched", []string{"internal/controller/talosmachine.removalWorkflow.FinishWithoutLock"}},
 	// An uncordoned Node disturbs nobody, and what gives it back may have no decision to show.
 	{"internal/act.Uncordon", []string{"internal/act.Actor.doNodeStep", "internal/disruption.Runner.Undo"}},
+	{"internal/act.ReturnToService", []string{"internal/controller/talosmachine.external.returnToService"}},
 }
 
 // counts are who may ask whether a machine counts as a control plane, and count those that do.

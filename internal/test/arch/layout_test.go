@@ -220,6 +220,7 @@ var layout = map[string]layer{
 
 	"internal/controller": {
 		imports: []string{
+			"internal/controller/clusterstate",
 			"apis/v1alpha1", "internal/connect", "internal/controller/idle", "internal/controller/providerconfig",
 			"internal/controller/taloscluster", "internal/controller/talosinventory", "internal/controller/talosmachine",
 			"internal/controller/talosoperation", "internal/controller/wiring", "internal/disruption", "internal/kube/clusterlock",
@@ -259,6 +260,7 @@ var layout = map[string]layer{
 	},
 	"internal/controller/taloscluster": {
 		imports: []string{
+			"internal/controller/clusterstate",
 			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/agefile", "internal/connect", "internal/controller/idle",
 			"internal/controller/wiring", "internal/decide/bootstrap", "internal/decide/checkpoint", "internal/decide/deleteguard",
 			"internal/decide/etcd", "internal/decide/facts", "internal/decide/gate", "internal/decide/guard", "internal/decide/install",
@@ -271,6 +273,7 @@ var layout = map[string]layer{
 	},
 	"internal/controller/talosmachine": {
 		imports: []string{
+			"internal/decide/service",
 			"apis/phase", "apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/act", "internal/connect",
 			"internal/controller/talosmachine/status", "internal/controller/talosmachine/watch", "internal/controller/wiring",
 			"internal/decide/configure", "internal/decide/facts", "internal/decide/gate", "internal/decide/guard",
@@ -284,6 +287,7 @@ var layout = map[string]layer{
 	},
 	"internal/controller/talosmachine/status": {
 		imports: []string{
+			"internal/talos/address",
 			"apis/reasons", "apis/v1alpha1", "internal/decide/deleteguard", "internal/decide/etcd", "internal/decide/facts",
 			"internal/decide/guard", "internal/decide/install", "internal/decide/rejoin", "internal/decide/removal",
 			"internal/decide/step", "internal/decide/upgrade", "internal/decide/volume", "internal/identify", "internal/imagefactory",
@@ -299,9 +303,21 @@ var layout = map[string]layer{
 	},
 	"internal/controller/wiring": {
 		imports: []string{
+			"internal/controller/clusterstate",
 			"apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/idle", "internal/disruption",
 			"internal/kube/ratelimit", "internal/kube/requeue", "internal/kube/shard", "internal/migrate", "internal/snapshotstore",
 			"internal/survey", "internal/talos", "internal/talos/pki",
+		},
+		never: noTalosAPI,
+	},
+	"internal/state": {
+		imports: []string{"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/facts"}, never: both(noGRPC, noTalosAPI),
+	},
+	"internal/decide/service": {imports: []string{"internal/decide/facts", "internal/decide/guard", "internal/decide/step"}},
+	"internal/controller/clusterstate": {
+		imports: []string{
+			"apis/v1alpha1", "internal/kube/ratelimit", "internal/kube/requeue", "internal/kube/shard", "internal/metrics", "internal/migrate",
+			"internal/state", "internal/survey",
 		},
 		never: noTalosAPI,
 	},
@@ -361,11 +377,18 @@ var layout = map[string]layer{
 		imports: []string{"apis/v1alpha1", "internal/test/lab", "internal/test/lab/kubernetes", "internal/test/lab/probe"},
 		never:   noTalosAPI,
 	},
+	"internal/test/nextstep": {never: both(noTalosAPI, noKubernetes)},
+	"internal/test/lab/truth": {
+		imports: []string{"apis/topology/v1alpha1", "apis/v1alpha1", "internal/test/lab", "internal/test/lab/probe", "internal/test/nextstep"},
+		never:   noTalosAPI,
+	},
 	"internal/test/lab/limits": {never: both(noTalosAPI, noKubernetes)},
 	"internal/test/slow":       {imports: []string{"internal/test/lab/limits"}, never: both(noTalosAPI, noKubernetes)},
 	"hack/slow":                {imports: []string{"internal/test/slow"}},
 	// A campaign makes requests as users do, and is judged by what machines and etcd tell.
-	"internal/test/lab/soak": {imports: []string{"apis/v1alpha1", "internal/test/lab", "internal/test/lab/probe"}, never: noTalosAPI},
+	"internal/test/lab/soak": {imports: []string{
+		"internal/test/lab/truth",
+		"apis/v1alpha1", "internal/test/lab", "internal/test/lab/probe"}, never: noTalosAPI},
 	// A sweep makes requests as users do, and is judged by what judges campaigns.
 	"internal/test/lab/crashsweep": {
 		imports: []string{
@@ -385,6 +408,7 @@ var layout = map[string]layer{
 	}, never: noTalosAPI},
 	"internal/test/lab/e2e": {
 		imports: []string{
+			"internal/test/lab/truth",
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/test/lab", "internal/test/lab/crossplane",
 			"internal/test/lab/flux", "internal/test/lab/kubernetes", "internal/test/lab/probe", "internal/test/lab/s3",
 			"internal/test/lab/tools", "internal/test/lab/vm", "internal/test/lab/soak",
@@ -440,6 +464,7 @@ var layout = map[string]layer{
 	"apis/topology/v1alpha1": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/topology": {
 		imports: []string{
+			"internal/state",
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/guard", "internal/decide/planner",
 			"internal/machineclass", "internal/schedule", "internal/talos/address", "internal/topology/roster",
 		},
@@ -476,6 +501,7 @@ var layout = map[string]layer{
 	// What people run themselves. It asks machines what they are, and changes nothing on one.
 	"internal/ichorctl": {
 		imports: []string{
+			"internal/state",
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/agefile", "internal/compat", "internal/connect",
 			"internal/decide/facts", "internal/decide/guard", "internal/decide/operation", "internal/decide/removal",
 			"internal/decide/restore", "internal/decide/step", "internal/decide/volume", "internal/eviction", "internal/ichorctl/adopt",
@@ -487,8 +513,10 @@ var layout = map[string]layer{
 		never: both(noTalosAPI, noReconcile),
 	},
 	"internal/ichorctl/view": {
-		imports: []string{"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1"},
-		never:   both(noTalosAPI, noReconcile),
+		imports: []string{
+			"internal/state",
+			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1"},
+		never: both(noTalosAPI, noReconcile),
 	},
 	"internal/ichorctl/adopt": {
 		imports: []string{
@@ -539,8 +567,10 @@ var layout = map[string]layer{
 
 	// What tests of the product start it with.
 	"internal/test/kit": {
-		imports: []string{"apis/v1alpha1", "internal/talos", "internal/test/lab", "internal/test/lab/kubernetes"},
-		never:   noTalosAPI,
+		imports: []string{
+			"internal/state",
+			"apis/v1alpha1", "internal/talos", "internal/test/lab", "internal/test/lab/kubernetes"},
+		never: noTalosAPI,
 	},
 	"internal/test/sources":  {never: both(noTalosAPI, noKubernetes)},
 	"internal/test/fakeetcd": {never: both(noTalosAPI, noKubernetes)},
@@ -562,6 +592,7 @@ var layout = map[string]layer{
 	"hack/release":       {imports: []string{"internal/flags", "internal/xpkg"}},
 	"hack/xrd":           {imports: []string{"apis/topology/v1alpha1"}},
 	"hack/reference": {imports: []string{
+		"apis/reasons",
 		"apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/rules", "internal/ichorctl", "internal/talos/machineconfig",
 	}},
 	"hack/links":             {},

@@ -20,6 +20,7 @@ var cached = map[string]string{
 	"internal/survey.FromStatus":                 "people are told in advance what they would be told, and nothing is done",
 	"internal/ichorctl.Call.connector":           "the client of ichorctl has no cache",
 	"internal/ichorctl/view.Read":                "the result is only displayed, never used in a decision",
+	"internal/ichorctl/view.ReadSummary":         "the result is only displayed, never used in a decision",
 	"internal/ichorctl/view.ReadTopologies":      "the result is only displayed, never used in a decision",
 	"internal/controller/talosmachine/watch.New": "it tells which machines an event wakes, and each looks for itself",
 	"internal/ichorctl/view.Objects.ReadEvents":  "events are only displayed, never used in a decision",

@@ -21,7 +21,6 @@ const (
 // unseen are reasons that no user sees, and so are not listed in apis/reasons.
 var unseen = map[string]string{
 	"internal/decide/bootstrap": "Ready says how far the cluster is instead",
-	"internal/decide/reboot":    "a condition shows what the machine is rebooted for instead",
 }
 
 // wrongReasons finds reasons that apis/reasons does not list, and those listed there that nobody shows, that have no comment, or that
@@ -69,6 +68,9 @@ func (t *tree) listed() (map[string]*types.Const, []problem) {
 	byValue := map[string]*types.Const{}
 	var found []problem
 	t.constants(reasons, func(_ *packages.Package, spec *ast.ValueSpec, c *types.Const) {
+		if c.Val().Kind() != constant.String {
+			return
+		}
 		if spec.Doc == nil || !strings.HasPrefix(spec.Doc.Text(), c.Name()+" ") {
 			found = append(found, t.problem(spec.Pos(), "%s has no comment that begins with its name", c.Name()))
 		}
@@ -112,7 +114,7 @@ func (t *tree) constants(path string, fn func(p *packages.Package, spec *ast.Val
 func (t *tree) usedConstants() map[string]bool {
 	used := map[string]bool{}
 	for _, p := range t.product() {
-		if p.PkgPath == apis { // A deprecated alias does not show a reason.
+		if p.PkgPath == reasons { // The table of classes does not show a reason.
 			continue
 		}
 		uses(p, func(_ *ast.Ident, o types.Object, _ string) {

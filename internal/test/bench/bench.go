@@ -310,6 +310,9 @@ func (b *bench) measureRest(ctx context.Context, n int, declaring time.Duration)
 	}
 	b.progressf("idle: %d MiB and %.1f s of CPU per minute; changing machine states and deleting one machine",
 		s.resident>>20, s.perMinute(s.cpu))
+	if s.powerLoss, err = b.measurePowerLoss(ctx); err != nil {
+		return err
+	}
 	if s.seen, s.act, err = b.measureUnderLoad(ctx); err != nil {
 		return err
 	}

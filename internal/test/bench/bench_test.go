@@ -90,6 +90,7 @@ func TestTablesShowPerMinuteRates(t *testing.T) {
 
 			connections: 10,
 			bytes:       20 << 10,
+			powerLoss:   powerLoss{200 * time.Millisecond, 2 * time.Second},
 			seen:        seen{changes: 14, p50: 100 * time.Millisecond, p99: time.Second},
 			act:         1500 * time.Millisecond,
 			restart:     8 * time.Second,
@@ -133,9 +134,9 @@ Talos API calls (the cluster state is read once per cluster, not per machine):
         20                  5.00                            -                       0.0                        1         0
 
 Latency:
-  machines  create one object  detect change p50   p99   missed  delete to first step  restart to all observed
-        10                 0s              100ms    1s  0 of 14                  1.5s                       8s
-        20               20ms              100ms  2m0s  1 of 34                    1s                       9s
+  machines  create one object  detect change p50   p99   missed  delete to first step  restart to all observed  power loss to cause  return to Ready
+        10                 0s              100ms    1s  0 of 14                  1.5s                       8s                200ms               2s
+        20               20ms              100ms  2m0s  1 of 34                    1s                       9s                   0s               0s
 
 ichorctl:
   machines  to first request  to status output

@@ -94,10 +94,11 @@ func (b *bench) printCalls(w io.Writer) {
 // printChange prints how soon the provider notices what happens.
 func (b *bench) printChange(w io.Writer) {
 	fmt.Fprintln(w, "\nLatency:")
-	fmt.Fprintln(w, "machines\tcreate one object\tdetect change p50\tp99\tmissed\tdelete to first step\trestart to all observed\t")
+	fmt.Fprintln(w, "machines\tcreate one object\tdetect change p50\tp99\tmissed\tdelete to first step\trestart to all observed\t"+
+		"power loss to cause\treturn to Ready\t")
 	for _, s := range b.samples {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%d of %d\t%s\t%s\t\n", s.machines, short(s.declaring), short(s.seen.p50), short(s.seen.p99),
-			s.seen.missed, s.seen.changes, short(s.act), short(s.restart))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%d of %d\t%s\t%s\t%s\t%s\t\n", s.machines, short(s.declaring), short(s.seen.p50), short(s.seen.p99),
+			s.seen.missed, s.seen.changes, short(s.act), short(s.restart), short(s.powerLoss.cause), short(s.powerLoss.ready))
 	}
 }
 

@@ -37,8 +37,9 @@ type sample struct {
 	// declaring is how long it took to declare each machine more.
 	declaring time.Duration
 	// seen is how long changes behind the provider's back go unseen, and act how long a delete meanwhile takes to have an effect.
-	seen seen
-	act  time.Duration
+	seen      seen
+	act       time.Duration
+	powerLoss powerLoss
 	// restart is how long a provider that was killed takes to have asked every machine again.
 	restart   time.Duration
 	yardstick yardstick

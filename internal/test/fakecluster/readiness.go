@@ -23,7 +23,7 @@ func (m *Machine) status() talos.Status {
 	if m.Unready {
 		s.Unmet = append(s.Unmet, "services: kubelet not healthy")
 	}
-	if node := m.cluster.Node(m.Name); node != nil && !survey.IsReady(node) && m.Stage == Running {
+	if node := m.cluster.Node(m.Hostname()); node != nil && !survey.IsReady(node) && m.Stage == Running {
 		s.Unmet = append(s.Unmet, fmt.Sprintf("nodeReady: node %q is not ready", m.Name))
 	}
 	s.Ready = len(s.Unmet) == 0

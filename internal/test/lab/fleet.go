@@ -42,6 +42,8 @@ type Machine struct {
 	Etcd         string `json:"etcd"`
 	EtcdHealthy  bool   `json:"etcdHealthy"`
 	PoweredOn    bool   `json:"poweredOn"`
+	// Faults lists the injected faults.
+	Faults []string `json:"faults"`
 }
 
 // An RPC is one Talos API call that a machine received.

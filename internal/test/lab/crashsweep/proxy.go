@@ -171,7 +171,7 @@ func change(r *http.Request) string {
 	if len(parts) > 2 && parts[0] == "namespaces" {
 		parts = parts[2:]
 	}
-	if parts[0] == "events" {
+	if parts[0] == "events" || parts[len(parts)-1] == "provider-ichor-heartbeat" {
 		return ""
 	}
 	return r.Method + " " + strings.Join(parts, "/")

@@ -193,7 +193,7 @@ func (s *sweep) rests(ctx context.Context, controlPlanes, workers int) error {
 
 func (s *sweep) lockFree(ctx context.Context) error {
 	list := &coordinationv1.LeaseList{}
-	if err := s.kube.List(ctx, list, client.InNamespace(namespace)); err != nil {
+	if err := s.kube.List(ctx, list, client.InNamespace(namespace), client.HasLabels{v1alpha1.LabelCluster}); err != nil {
 		return err
 	}
 	for _, l := range list.Items {

@@ -18,6 +18,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lab/crossplane"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
+	"github.com/maesh/provider-ichor/internal/test/lab/truth"
 )
 
 // patience is how long the story waits for what takes a machine a few boots.
@@ -114,6 +115,8 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 	defer func() { err = errors.Join(err, c.Stop()) }()
 	e := &E2E{lab: l, crossplane: c, out: o.Out, kube: kube, secrets: probe.Secrets{}}
 	defer func() { err = errors.Join(err, e.stopFlux()) }()
+	states := truth.Start(ctx, l.Fleet, kube, func() bool { return false }) // Packages restart within the grace period.
+	defer states.Stop()
 	switch o.Part {
 	case Class:
 		err = e.runClass(ctx, o.Skip)
@@ -132,10 +135,12 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 	default:
 		err = probe.RunChecks(ctx, "e2e", e.checks(o.Part), o.Out)
 	}
-	if err == nil && o.Part == Practice {
+	seen, wrong := states.Result()
+	e.sayf("compared the published state with the machines: %v\n", seen)
+	if states.Stop(); err == nil && o.Part == Practice {
 		err = e.waitForUser(ctx)
 	}
-	return e.keepLogsAfter(ctx, err)
+	return e.keepLogsAfter(ctx, errors.Join(err, wrong))
 }
 
 // keepLogsAfter saves the logs if err is a failure, and returns err with their location.

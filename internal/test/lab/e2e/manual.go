@@ -111,7 +111,7 @@ func matchOutput(output, expected string) error {
 func (e *E2E) waitForUser(ctx context.Context) error {
 	e.sayf("\nThe lab has %d machines in maintenance mode, starting at 127.10.0.11. To use it, run this command in another terminal:\n\n"+
 		"    export KUBECONFIG=%s PATH=%s:$PATH\n\n", Machines(Practice), e.lab.Kubeconfig, e.userPath())
-	e.sayf("To simulate a failure, turn off a machine. The commands machines and faults list the names and the other failures.\n\n"+
+	e.sayf("To simulate a failure, turn off a machine. The command help lists the other actions.\n\n"+
 		"    %s --control=%s power m2 off\n\nPress Ctrl-C to delete the lab.\n", e.lab.Program("talossim"), e.lab.Fleet.Address())
 	for lab.Pause(ctx, poll) == nil {
 		if err := e.lab.Err(); err != nil {

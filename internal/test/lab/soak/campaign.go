@@ -15,6 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
+	"github.com/maesh/provider-ichor/internal/test/lab/truth"
 )
 
 const (
@@ -152,6 +153,7 @@ func (c *campaign) run(ctx context.Context) error {
 		return fmt.Errorf("the cluster did not become ready: %w", err)
 	}
 	c.begun = time.Now()
+	defer c.reportStates(truth.Start(ctx, c.lab.Fleet, c.kube, c.watch.hasNoProvider))
 	for _, e := range c.plan.Events {
 		if err := lab.Pause(ctx, time.Until(c.begun.Add(e.At))); err != nil {
 			return err
@@ -175,6 +177,16 @@ func (c *campaign) run(ctx context.Context) error {
 		c.tellf("converged; no mutating call for %s", silence)
 	}
 	return nil
+}
+
+// reportStates ends the comparison of the published state with the machines.
+func (c *campaign) reportStates(states *truth.Watch) {
+	states.Stop()
+	seen, wrong := states.Result()
+	if c.tellf("compared the published state with the machines: %v", seen); wrong != nil {
+		c.watch.note(func(j *judge) { j.breakf(time.Now(), "state", "%v", wrong) })
+		c.violated(len(c.plan.Events))
+	}
 }
 
 // linger lets what still lies in wait strike, and what was broken last for its time, unless that is long: else the last events of a

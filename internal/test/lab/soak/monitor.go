@@ -340,6 +340,13 @@ func (m *monitor) note(change func(*judge)) {
 	change(m.judge)
 }
 
+// hasNoProvider reports whether every provider process is killed or suspended.
+func (m *monitor) hasNoProvider() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.judge.running == 0 || m.judge.excused(m.judge.paused, time.Now(), 0)
+}
+
 // broken are the rules that were broken so far.
 func (m *monitor) broken() []Violation {
 	m.mu.Lock()

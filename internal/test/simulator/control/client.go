@@ -53,6 +53,18 @@ func (c *Client) SetPower(ctx context.Context, machine string, on bool) error {
 	return c.call(ctx, http.MethodPost, path, url.Values{"on": {strconv.FormatBool(on)}}, nil)
 }
 
+// AddMachine adds a machine in maintenance mode at the next free address.
+func (c *Client) AddMachine(ctx context.Context) (Machine, error) {
+	out := Machine{}
+	err := c.call(ctx, http.MethodPost, "/machines", nil, &out)
+	return out, err
+}
+
+// InstallCNI makes the Nodes of clusters without a CNI ready.
+func (c *Client) InstallCNI(ctx context.Context) error {
+	return c.call(ctx, http.MethodPost, "/cni", nil, nil)
+}
+
 // SetImage says how registries serve an image from now on, by its reference with the tag.
 func (c *Client) SetImage(ctx context.Context, ref string, image simulator.Image) error {
 	data, err := json.Marshal(image)

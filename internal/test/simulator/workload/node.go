@@ -222,6 +222,9 @@ func (n Node) shapeStatus(status *corev1.NodeStatus, now time.Time) {
 	setCondition(status, corev1.NodePIDPressure, corev1.ConditionFalse, "KubeletHasSufficientPID", now)
 	if n.NoCNI {
 		setCondition(status, corev1.NodeReady, corev1.ConditionFalse, "KubeletNotReady", now)
+		ready := slices.IndexFunc(status.Conditions, func(c corev1.NodeCondition) bool { return c.Type == corev1.NodeReady })
+		status.Conditions[ready].Message = "container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady " +
+			"message:Network plugin returns error: cni plugin not initialized"
 		return
 	}
 	setCondition(status, corev1.NodeReady, corev1.ConditionTrue, "KubeletReady", now)
