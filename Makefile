@@ -114,13 +114,18 @@ test: tools ## Run all required tests; TEST_FLAGS=-count=1 ignores cached result
 	@$(IN_TMPDIR) GOGC=400 $(MAKE) --no-print-directory --keep-going -j3 test-with-deadlines test-cpu test-contract
 
 # Tests on real etcd members and API servers have deadlines, so only two packages run at a time: under more load, etcd members miss their
-# heartbeats. test-cpu uses the idle time at the lowest priority, and test-contract needs almost no CPU time.
-.PHONY: test-with-deadlines test-suites test-race test-cpu test-contract
+# heartbeats. test-cpu uses the idle time at the lowest priority. test-misuse and test-contract mostly wait, and so does the target in
+# TEST_FIRST, which runs before the suites.
+.PHONY: test-with-deadlines test-misuse test-suites test-race test-cpu test-contract
 test-with-deadlines:
-	@status=0; $(MAKE) --no-print-directory test-suites || status=$$?; $(MAKE) --no-print-directory test-race && exit $$status
+	@status=0; $(MAKE) --no-print-directory --keep-going -j2 test-misuse test-suites || status=$$?; \
+		$(MAKE) --no-print-directory test-race && exit $$status
 
-test-suites:
-	@$(TEST) -p $(TEST_PARALLEL) -skip $(SWEEPS) ./internal/test/misuse $(filter-out $(CONCURRENT) $(CPU_BOUND) $(LABS),$(PACKAGES))
+test-misuse:
+	@$(TEST) ./internal/test/misuse
+
+test-suites: $(TEST_FIRST)
+	@$(TEST) -p $(TEST_PARALLEL) -skip $(SWEEPS) $(filter-out ./internal/test/misuse $(CONCURRENT) $(CPU_BOUND) $(LABS),$(PACKAGES))
 	@$(TEST) -run '$(RENDERS)' ./internal/webhook
 
 test-contract:
