@@ -247,6 +247,9 @@ var configs = map[string]Config{
 	"swaps-ca": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false), Change: "c1", SwapsKubernetesCA: true,
 	},
+	"swaps-ca-with-reboot": {
+		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(true), Change: "c1", SwapsKubernetesCA: true,
+	},
 	"older":           upgrade(Upgrade{}, Config{}),
 	"older-at-reboot": upgrade(Upgrade{WithReboot: true}, Config{}),
 	"saves": {

@@ -121,7 +121,7 @@ func (c Config) next() rollout.Change {
 	}
 	return rollout.Change{
 		ID: c.ID(), Talos: c.Upgrade.Version, PrecedesUpgrade: c.KeepsKubernetes && !c.IsUpgrade(), PatchVersions: c.PatchVersions,
-		CutsOffPods: c.SwapsKubernetesCA && !c.IsUpgrade(),
+		CutsOffPods: c.SwapsKubernetesCA && !c.IsUpgrade() && !c.Drain && !c.Irreversible && facts.Is(c.NeedsReboot, false),
 	}
 }
 

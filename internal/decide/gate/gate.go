@@ -16,10 +16,8 @@ type Work uint
 const (
 	// Change is the start of a configuration change or an upgrade on a machine.
 	Change Work = 1 << iota
-	// ChangeInService is a Change of a machine whose Node has taken workloads.
+	// ChangeInService is a Change of a machine whose Node has taken workloads, unless a CA rotation needs it at once.
 	ChangeInService
-	// CheckedChange is a ChangeInService that needs the rollout checks.
-	CheckedChange
 	// VersionChange is a Change that moves the machine to the desired versions, and TalosUpgrade is one that installs Talos.
 	VersionChange
 	TalosUpgrade
@@ -87,7 +85,7 @@ var gates = []gate{
 			"Resumes automatically when a window opens",
 	},
 	{
-		stops:  CheckedChange,
+		stops:  ChangeInService,
 		reason: reasons.CheckUnmet,
 		cause:  func(p state) string { return p.UnmetCheck },
 		message: "Changes start only when spec.forProvider.rollout.checks of TalosCluster %[1]s pass: %[2]s. " +

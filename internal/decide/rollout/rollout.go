@@ -32,7 +32,7 @@ type Change struct {
 	Talos string
 	// PrecedesUpgrade is true for a configuration change that keeps the running versions, although the spec has newer ones.
 	PrecedesUpgrade bool
-	// CutsOffPods is true for a change after which pods are expected to fail, so that rollout checks do not apply.
+	// CutsOffPods is true for a change after which pods fail until all control planes have it. Windows and checks do not apply.
 	CutsOffPods bool
 	// PatchVersions has the form of facts.Config.PatchVersions.
 	PatchVersions facts.Names
@@ -103,11 +103,8 @@ func (r *candidate) isUnused() bool {
 // machine fails to start.
 func (r *candidate) awaitGates() step.Decision {
 	var w gate.Work
-	if !r.isUnused() {
-		w |= gate.ChangeInService
-	}
 	if !r.isUnused() && !r.change.CutsOffPods {
-		w |= gate.CheckedChange
+		w |= gate.ChangeInService
 	}
 	if !r.change.PrecedesUpgrade {
 		w |= gate.VersionChange

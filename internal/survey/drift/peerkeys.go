@@ -10,20 +10,21 @@ import (
 )
 
 // checkPeerKeys refuses keys for the encryption of Secrets that do not fit those of the other control planes. An unreachable control
-// plane blocks a change, but not a first configuration, which may be that of its replacement.
+// plane blocks a change, but not a first configuration, which may be that of its replacement. A control plane that is being
+// removed counts while it responds, because it may still write Secrets.
 func (s Subject) checkPeerKeys(ctx context.Context, servers []facts.Machine, desired, running *machineconfig.Config) error {
 	if s.Machine.Spec.ForProvider.Role != v1alpha1.RoleControlPlane || !desired.DependsOnPeerKeys(running) {
 		return nil
 	}
 	for _, m := range servers {
-		if m.ID == facts.MachineID(s.Machine.GetUID()) || m.Deleting || m.Joined == "" {
+		if m.ID == facts.MachineID(s.Machine.GetUID()) || m.Joined == "" {
 			continue
 		}
 		peer, err := s.readPeer(ctx, m)
 		switch {
 		case err == nil:
 			err = desired.CheckPeerKeys(peer)
-		case running == nil:
+		case running == nil, m.Deleting:
 			continue
 		}
 		if err != nil {
