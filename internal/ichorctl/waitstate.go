@@ -90,7 +90,9 @@ func (f *waiter) checkBlocked(c view.Cluster) error {
 		isLasting := p.State == v1alpha1.StateDegraded && f.Clock.Since(*p.Since) > degradedLimit
 		return isLasting || (p.State == v1alpha1.StateBlocked && p.Reason != reasons.WaitingForCNI)
 	})
-	if f.blockedPolls++; i < 0 || c.Activity != "" || c.State == v1alpha1.StateUnknown {
+	_, isCluster := f.object.(*v1alpha1.TalosCluster)
+	mayResume := len(c.Waits) > 0 && (!isCluster || f.until != done) // Only the whole cluster needs every problem to be solved.
+	if f.blockedPolls++; i < 0 || mayResume || c.Activity != "" || c.State == v1alpha1.StateUnknown {
 		f.blockedPolls = 0
 	}
 	if f.blockedPolls < minBlockedPolls {

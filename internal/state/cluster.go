@@ -33,8 +33,15 @@ func (c Cluster) findings(now time.Time) []Finding {
 		}
 	}
 	operated, planes := Operated(c.Operations), controlPlanes{}
+	hasCNI := slices.ContainsFunc(c.Machines, func(m *v1alpha1.TalosMachine) bool {
+		return m.GetCondition(xpv2.TypeReady).Status == corev1.ConditionTrue
+	})
 	for _, m := range c.Machines {
 		f := OfMachine(m, operated[m.GetName()], now)
+		if f.Reason == reasons.WaitingForCNI && hasCNI { // The CNI is starting on this Node, or has failed there.
+			f = f.because(string(xpv2.ReasonUnavailable))
+			f.Patience = startPatience
+		}
 		if m.IsApprovedControlPlane(c.GetName()) {
 			planes[m.GetName()] = f
 		}

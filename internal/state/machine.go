@@ -39,6 +39,9 @@ func OfMachine(o *v1alpha1.TalosMachine, isOperated bool, now time.Time) Finding
 		f.IsChange = f.Class == reasons.Advancing
 	case o.Spec.ForProvider.OutOfService:
 		f = m.of(v1alpha1.TypeInService).withDrain(o.Status.AtProvider.BlockedDrain)
+		if f.Reason == "" {
+			f = NotReconciled(m.object)
+		}
 		f.Activity, f.IsPlanned = "Taking "+o.GetName()+" out of service", true
 		if f.Class == reasons.Advancing {
 			f = worst(f, m.unlessTrue(xpv2.TypeSynced))

@@ -96,6 +96,8 @@ func TestSummarize(t *testing.T) {
 		},
 		"OutOfService":    {degraded + "cp-1 out InService=OutOfService" + off, "Healthy", time.Hour, "Healthy"},
 		"NoCNI":           {"w-1 Ready=WaitingForCNI", "Waiting, WaitingForCNI", delayedPatience, "Blocked, WaitingForCNI"},
+		"BrokenCNI":       {"w-1 Ready+=Available; w-2 Ready=WaitingForCNI", "Waiting, Unavailable", startPatience, "Degraded, Unavailable"},
+		"NotDrainedYet":   {"w-1 out Synced=ReconcileError", "Waiting, ReconcileError", 0, ""},
 		"Window":          {"w-1 ConfigApplied=OutsideWindow; w-2 ConfigApplied=WaitingForTurn", "Waiting, OutsideWindow", 99 * time.Hour, "Waiting, OutsideWindow"},
 		"Pause":           {"w-1 ConfigApplied=RolloutPaused", "Blocked, RolloutPaused", 0, ""},
 		"BudgetRecovers":  {"w-1 ConfigApplied=DrainBlocked budget", "Waiting, DrainBlocked", drainPatience, "Blocked, DrainBlocked"},

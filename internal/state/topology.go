@@ -57,6 +57,9 @@ func ForTopology(message string) string {
 		if parts[2] != "" {
 			return "spec." + field + " of the topology"
 		}
+		if field == "outOfService" {
+			return field + " (on the TalosMachine if the topology does not list the machine)"
+		}
 		return field
 	})
 }

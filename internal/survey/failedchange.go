@@ -32,7 +32,7 @@ func UnrecordedFailure(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (*v1a
 	}, nil
 }
 
-// readFailedChanges collects the failure that the TalosCluster records, and those of deleted machines that are about to be recorded.
+// readFailedChanges collects the failure that the TalosCluster records, and those that are about to be recorded.
 func (o *objects) readFailedChanges() error {
 	if o.cluster == nil {
 		return nil
@@ -44,7 +44,7 @@ func (o *objects) readFailedChanges() error {
 		return err
 	}
 	for _, m := range o.declared {
-		if !m.IsLeaving() {
+		if !m.IsLeaving() && !m.Spec.ForProvider.OutOfService {
 			continue
 		}
 		if err := add(UnrecordedFailure(o.cluster, m)); err != nil {

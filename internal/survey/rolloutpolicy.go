@@ -101,7 +101,7 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	case phase.Postponed:
 		f.Postponed = record.At.Time
 	default:
-		f.Unverified = record.Phase().IsRunning() && !m.Spec.ForProvider.OutOfService // The user has accepted its failure.
+		f.Unverified = record.Phase().IsRunning() && !m.Spec.ForProvider.OutOfService // The TalosCluster records that failure.
 	}
 	if f.Unverified || f.Reverted || f.Failed != "" {
 		f.Description, f.Talos = record.With(), record.TalosVersion()

@@ -286,6 +286,9 @@ func (c *core) apply(name string, s *structpb.Struct) string {
 	want.SetCreationTimestamp(before.GetCreationTimestamp())
 	want.SetUID(before.GetUID())
 	keepForeignMetadata(before, want)
+	if isOut, _, _ := unstructured.NestedBool(before.Object, "spec", "forProvider", "outOfService"); isOut { // A user owns that field.
+		put(want, true, "spec", "forProvider", "outOfService")
+	}
 	want.SetDeletionTimestamp(before.GetDeletionTimestamp())
 	if status, ok := before.Object["status"]; ok {
 		want.Object["status"] = status

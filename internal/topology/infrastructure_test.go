@@ -333,6 +333,8 @@ func (c *core) tellInfrastructure(o *unstructured.Unstructured, key, value strin
 		meta.RemoveAnnotations(o, topology.AnnotationRecord)
 	case "held":
 		meta.AddAnnotations(o, map[string]string{v1alpha1.AnnotationHoldPrefix + "test": "held"})
+	case "out":
+		put(o, true, "spec", "forProvider", "outOfService")
 	case "policy":
 		put(o, []any{value}, "spec", "managementPolicies")
 	case "member":

@@ -1,6 +1,8 @@
 package topology
 
 import (
+	"github.com/maesh/provider-ichor/apis/reasons"
+
 	"cmp"
 	"fmt"
 	"maps"
@@ -65,6 +67,8 @@ func (v PlannedVM) state(in *Input, p Plan) (state, message string) {
 	case v.Conflict != "":
 		return topology.ReasonAddressConflict, fmt.Sprintf("The VM reports the address %s, which is in use for machine %s. Restore the previous "+
 			"addresses, or add %[2]s to spec.removals if it no longer has this address", v.Report.Address, v.Conflict)
+	case v.Machine != nil && v.Machine.OutOfService:
+		return reasons.OutOfService, ""
 	case v.Report.Error != "":
 		return topology.ReasonVMFailed, fmt.Sprintf("The VM's provider reports: %s. Resumes automatically when the cause is fixed. %s",
 			strings.TrimSuffix(v.Report.Error, "."), replace)

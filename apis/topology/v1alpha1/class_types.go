@@ -86,7 +86,7 @@ type VMStatus struct {
 	// Resource identifies the VM in the namespace of the cluster, as <kind>/<name>.
 	Resource string `json:"resource"`
 
-	// State is Running, Provisioning or Deleting, or the reason of a problem, as in the VMsReady condition.
+	// State is Running, Provisioning, OutOfService or Deleting, or the reason of a problem, as in the VMsReady condition.
 	State string `json:"state"`
 
 	// Message describes a problem and the next step.

@@ -14,8 +14,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
-// recordFailedChange copies the failed change of a deleted machine to its TalosCluster. Otherwise the failure would disappear with the
-// TalosMachine, and the rollout would send the same change to the next machine.
+// recordFailedChange copies the failed change of a machine that is deleted or out of service to its TalosCluster. Otherwise
+// the rollout would send the same change to the next machine.
 func (p parts) recordFailedChange(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	if r, err := mg.ChangeRecord(); err != nil || r.Phase() == phase.None || r.Phase() == phase.Kept {
 		return err

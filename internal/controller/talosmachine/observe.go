@@ -150,8 +150,7 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 	e.observed.operated = lock != nil && !lock.Expired && lock.Holder.Kind == v1alpha1.TalosOperationKind
 	e.observed.mayBeStopped = e.observed.operated && mayStop(lock, mg)
 	if err = e.observeMachine(ctx, mg); mg.Spec.ForProvider.OutOfService {
-		e.observed.tolerated, err = err, nil
-		e.observeOutOfService(ctx, mg)
+		e.observed.tolerated, err = err, e.observeOutOfService(ctx, mg)
 	} else {
 		e.observeReturn(mg, err != nil)
 	}

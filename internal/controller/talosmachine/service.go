@@ -21,7 +21,7 @@ import (
 const purposeService = "out of service"
 
 // observeOutOfService replaces the action for a machine that is out of service. Only a try continues, which Talos would otherwise revert.
-func (e *external) observeOutOfService(ctx context.Context, mg *v1alpha1.TalosMachine) {
+func (e *external) observeOutOfService(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	o := &e.observed
 	f, _ := e.cache.ForMachine(ctx, clusterOf(mg), idOf(mg), e.idleMaxAge) // Without facts, the workflow reports the cause.
 	m, _ := f.Machine(idOf(mg))
@@ -29,6 +29,9 @@ func (e *external) observeOutOfService(ctx context.Context, mg *v1alpha1.TalosMa
 	switch o.absent = false; {
 	case o.locked && o.phase == phaseConfigured && o.drift.Config.Last.Phase == phase.Tried:
 		markService(mg, reasons.LeavingService, "The Node is drained when its configuration change has finished")
+		return nil
+	case !o.locked && !m.Node.IsKnown() && mg.GetCondition(v1alpha1.TypeInService).Reason == reasons.OutOfService:
+		o.action = noAction // An outage of the Kubernetes API does not undo the drain.
 	case o.locked || !service.IsOut(m):
 		o.action = actionTakeOut
 		markService(mg, reasons.LeavingService, "The machine must stay on until its Node is drained")
@@ -36,6 +39,7 @@ func (e *external) observeOutOfService(ctx context.Context, mg *v1alpha1.TalosMa
 		o.action = noAction
 		markOutOfService(mg)
 	}
+	return e.recordFailedChange(ctx, mg)
 }
 
 // observeReturn selects the last step for a machine that was out of service, once the other workflows have nothing left to do.
@@ -91,7 +95,10 @@ func (v serviceWorkflow) Exempt(bool) disruption.Exemption {
 func (v serviceWorkflow) Next(f facts.Cluster) step.Decision { return service.Next(f, idOf(v.mg)) }
 
 func (v serviceWorkflow) report(o step.Outcome) {
-	switch {
+	switch m, _ := o.Observed.Machine(idOf(v.mg)); {
+	case o.Result == step.Finished && !m.OutOfService: // The facts are older than the spec.
+		v.cache.Invalidate(clusterOf(v.mg))
+		v.requeueSoon(v.mg)
 	case o.Result == step.Finished:
 		markOutOfService(v.mg)
 	case o.Reason != "":

@@ -229,6 +229,8 @@ type Machine struct {
 	// Orphaned is true if deleting the TalosMachine does not remove the machine. Held is true if it has a hold, is paused or is out
 	// of service.
 	Orphaned, Held bool
+	// OutOfService is true for a machine that may be off. It is not repaired or replaced, and it delays no other machine.
+	OutOfService bool
 	// Voteless is true for a control plane that is not an etcd voter, according to its status.
 	Voteless bool
 	// AwaitsReplacement is true if the machine has passed the checks of an upgrade to the desired Talos version, and is not upgraded.

@@ -15,7 +15,8 @@ func (p *planning) markOutdated() {
 	p.etcdImageVersion = p.selectEtcdImageVersion()
 	for _, m := range p.out.Instances {
 		hasWrongImage := m.IsUsable() && m.Group.HasImage && m.isUnused() && m.TalosVersion != p.imageVersion(m.Group)
-		m.Outdated = m.VM != nil && m.IsUsable() && (m.VM.Outdated || m.isSuperseded || hasWrongImage || !m.Group.Offers(m.Placement))
+		m.Outdated = m.VM != nil && m.IsUsable() && !m.isOutOfService() &&
+			(m.VM.Outdated || m.isSuperseded || hasWrongImage || !m.Group.Offers(m.Placement))
 	}
 }
 

@@ -40,8 +40,13 @@ func (p *planning) repair(g *Group) {
 // isDown reports whether the Node of a machine is NotReady. An unreachable Talos API alone does not count, because the pods of that
 // machine may still run. Neither does a machine that was never ready: its replacement would fail as well.
 func (m *Instance) isDown() bool {
-	return m.Machine != nil && m.wasReady() && !m.isReady() && m.Machine.isNodeDown()
+	return m.Machine != nil && m.wasReady() && !m.isReady() && m.Machine.hasFailed()
 }
+
+// hasFailed reports whether the Node of a machine is NotReady although the machine is in service.
+func (m *Machine) hasFailed() bool { return m.isNodeDown() && !m.OutOfService }
+
+func (m *Instance) isOutOfService() bool { return m.Machine != nil && m.Machine.OutOfService }
 
 // isRecovering reports whether the delay still runs after the end of a stop condition. The workers of an outage return one by one, and
 // the last ones would otherwise count as dead while they boot.
@@ -85,7 +90,7 @@ func (p *planning) describeOutage(g *Group, all []*Instance) string {
 		switch {
 		case m.Machine == nil || !m.wasReady():
 			joining = append(joining, m.Name)
-		case m.Machine.isNodeDown():
+		case m.Machine.hasFailed():
 			unhealthy++
 		}
 	}
@@ -94,7 +99,7 @@ func (p *planning) describeOutage(g *Group, all []*Instance) string {
 		return fmt.Sprintf("%d workers are unhealthy, and repair.maxUnhealthy is %d", unhealthy, limit)
 	case down > max(limit, workers/3):
 		return fmt.Sprintf("%d of the %d workers in all pools are unhealthy", down, workers)
-	case slices.ContainsFunc(p.Machines, func(m Machine) bool { return m.Role == ControlPlane && m.isNodeDown() && !m.awaitsWipe() }):
+	case slices.ContainsFunc(p.Machines, func(m Machine) bool { return m.Role == ControlPlane && m.hasFailed() && !m.awaitsWipe() }):
 		return "the Node of a control plane machine is also NotReady"
 	case len(joining) > 0:
 		return "these new machines are not ready yet: " + JoinTruncated(joining)
@@ -106,7 +111,7 @@ func (p *planning) describeOutage(g *Group, all []*Instance) string {
 func (p *planning) countWorkers() (all, down int) {
 	for i := range p.Machines {
 		if m := &p.Machines[i]; m.Role == Worker && m.Approved && !p.isLeaving(m) && !slices.Contains(p.Removals, m.Name) {
-			if all++; m.isNodeDown() {
+			if all++; m.hasFailed() {
 				down++
 			}
 		}

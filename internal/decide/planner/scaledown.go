@@ -88,7 +88,7 @@ func (p *planning) isKnownToHaveFailed(m *Machine) bool {
 func unreadyCurrent(all []*Instance) []string {
 	var names []string
 	for _, m := range all {
-		if !m.Outdated && !m.isReady() {
+		if !m.Outdated && !m.isReady() && !m.isOutOfService() {
 			names = append(names, m.Name)
 		}
 	}

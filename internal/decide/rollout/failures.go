@@ -11,8 +11,8 @@ func (r *candidate) checkRemovedFailures() step.Decision {
 	for _, f := range r.Cluster.FailedChanges {
 		// A failed configuration also stops upgrades, because the cluster records only one failure.
 		if r.repeats(f.Change, f.Talos) || (f.Talos == "" && r.change.ID != "") {
-			return r.Wait(reasons.RolloutStopped, "The rollout is stopped: %s was removed before it became healthy with %s. Correct the "+
-				"spec. To continue, set the annotation ichor.maesh.dev/retry of TalosCluster %s to a new value",
+			return r.Wait(reasons.RolloutStopped, "The rollout is stopped: %s was removed or taken out of service before it became "+
+				"healthy with %s. Correct the spec. To continue, set the annotation ichor.maesh.dev/retry of TalosCluster %s to a new value",
 				f.Machine, f.Description, r.Cluster.Name)
 		}
 	}

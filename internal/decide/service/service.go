@@ -3,6 +3,8 @@
 package service
 
 import (
+	"cmp"
+
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -12,13 +14,16 @@ import (
 func IsOut(m facts.Machine) bool {
 	node, known := m.Node.Get()
 	isEmpty := node.Service == facts.DrainedOut || (node.Service == facts.CordonedOut && !node.HasKubelet())
-	return known && (!node.Exists || (node.Cordoned && isEmpty))
+	return known && ((!node.Exists && !mayVote(m)) || (node.Cordoned && isEmpty))
 }
+
+// mayVote reports whether etcd may depend on a machine, regardless of its Node.
+func mayVote(m facts.Machine) bool { return m.Role == facts.ControlPlane && m.Live.IsKnown() }
 
 // Next returns the next step to take machine t out of service. The user may then turn it off, so it needs the guards of a shutdown.
 //
 //	kubelet is up    pause, holds, checks, guard, cordon, drain, move the etcd leadership, mark the Node
-//	kubelet is down  mark the Node
+//	kubelet is down  guard, unless the machine is off; mark the Node
 func Next(f facts.Cluster, t facts.MachineID) step.Decision {
 	m, _ := f.Machine(t)
 	if !m.OutOfService || m.Deleting || f.Teardown || IsOut(m) {
@@ -30,7 +35,16 @@ func Next(f facts.Cluster, t facts.MachineID) step.Decision {
 		return target.Act(step.TakeOut, "Node %s stays cordoned while the machine is out of service", node.Name)
 	}
 	if !node.HasKubelet() {
-		return target.SetLockAction(step.First(target.WaitForNode, takeOut), false, false)
+		checkQuorum := func() step.Decision {
+			if !mayVote(m) {
+				return nil
+			}
+			return step.RefuseIf(guard.Reboot(f, t))
+		}
+		if d := step.First(checkQuorum, target.WaitForNode); d != nil || node.Exists {
+			return target.SetLockAction(cmp.Or(d, takeOut()), false, false)
+		}
+		return step.Done{}
 	}
 	mayStart := func() step.Decision {
 		if node.OwnCordon {

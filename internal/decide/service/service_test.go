@@ -43,6 +43,17 @@ func TestUnknown(t *testing.T) {
 				When:      fixture.HasHealthyVoter[struct{}],
 			},
 			{
+				Reason:    "A machine that neither Talos nor Kubernetes can reach counts as off already, so no guard can protect its vote.",
+				Decisions: []string{"Next", "IsOut"},
+				Facts:     []string{"target Machine.Live"},
+				From:      []string{"refuse"},
+				To:        []string{"act TakeOut", "done", "allow"},
+				When: func(in input, _ facts.Machine) bool {
+					node, known := in.Machine().Node.Get()
+					return known && !node.HasKubelet()
+				},
+			},
+			{
 				Reason:    "An unreachable machine has no identity to check. The steps change only its Node, which is found by its UUID.",
 				Decisions: []string{"Next"},
 				Facts:     []string{"target Machine.Live"},

@@ -3020,8 +3020,8 @@ spec:
                         rendered template that the VM was created from.
                       type: string
                     state:
-                      description: State is Running, Provisioning or Deleting, or
-                        the reason of a problem, as in the VMsReady condition.
+                      description: State is Running, Provisioning, OutOfService or
+                        Deleting, or the reason of a problem, as in the VMsReady condition.
                       type: string
                     talosVersion:
                       description: TalosVersion is the value of cluster.talosVersion
