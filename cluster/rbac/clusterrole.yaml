@@ -45,7 +45,7 @@ rules:
   # Patches that resources reference.
   - apiGroups: [""]
     resources: [configmaps]
-    verbs: [get, list, watch]
+    verbs: [get, watch]
   - apiGroups: [""]
     resources: [events]
     verbs: [create, patch]

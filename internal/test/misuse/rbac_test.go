@@ -115,7 +115,8 @@ func (w *world) expectLeastPrivilege() {
 		w.t.Errorf("the role does not grant what the provider needs: %q", forbidden)
 	}
 	// Only the topology webhook reads classes, and this suite has no topologies. internal/webhook tests that read with the same role.
-	want := append(used, "get talosmachineclasses."+v1alpha1.Group)
+	// A ConfigMap is watched while a patch refers to it, and admission rejects the only such patch of this suite.
+	want := append(used, "get talosmachineclasses."+v1alpha1.Group, "watch configmaps")
 	for _, p := range used {
 		if what, watched := strings.CutPrefix(p, "watch "); watched {
 			want = append(want, "list "+what) // API servers that do not stream lists are asked for them.

@@ -157,6 +157,7 @@ var own = []struct {
 	{regexp.MustCompile(`\n *Node Not Ready Since:.*`), ""},
 	{regexp.MustCompile(`(Platform|Node Name|Stage|Talos Version|Uuid): +`), "$1: "},
 	// A power cut may interrupt the provider's last read of the configuration.
+	{regexp.MustCompile(`\n *Last In Sync:.*(\n *Origin:) +(\S+\n *State:) +`), "$1  $2   "},
 	{regexp.MustCompile(`Last known: ConfigUnknown: .*`), "Last known: InSync: The machine runs the desired configuration"},
 }
 

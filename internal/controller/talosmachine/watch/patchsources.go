@@ -9,6 +9,7 @@ import (
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -23,7 +24,7 @@ type patchSource struct {
 }
 
 // patchSources enqueues machines when a source of their patches changes. These objects belong to users and are not cached. Instead, the
-// version of each source is read once per poll interval, regardless of how many machines use it. sourceEvents only reduces the delay.
+// version of each source is read once per poll interval, regardless of how many machines use it. followSources only reduces the delay.
 type patchSources struct {
 	finder   finder
 	reader   client.Reader // uncached
@@ -33,10 +34,14 @@ type patchSources struct {
 
 	// versions holds the last observed version of each source. It is nil before the first poll.
 	versions map[patchSource]string
+
+	// api is nil if the sources are only polled. followed stops the watch of each source.
+	api      *rest.Config
+	followed map[patchSource]context.CancelFunc
 }
 
 func newPatchSources(f finder, reader client.Reader, w *Machines, c clock.WithTicker, poll time.Duration) *patchSources {
-	return &patchSources{finder: f, reader: reader, machines: w, clock: c, poll: poll}
+	return &patchSources{finder: f, reader: reader, machines: w, clock: c, poll: poll, followed: map[patchSource]context.CancelFunc{}}
 }
 
 // Start implements manager.Runnable. It checks the sources at each poll interval until ctx is done.
@@ -45,6 +50,7 @@ func (s *patchSources) Start(ctx context.Context) error {
 	defer tick.Stop()
 	for {
 		s.checkSources(ctx)
+		s.followSources(ctx)
 		select {
 		case <-tick.C():
 		case <-ctx.Done():

@@ -9,6 +9,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	apiwatch "k8s.io/apimachinery/pkg/watch"
+	metadatafake "k8s.io/client-go/metadata/fake"
+	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -81,7 +84,7 @@ func TestPatchSecrets(t *testing.T) {
 	})
 }
 
-// TestPatchConfigMaps checks that the poll detects changes to a ConfigMap, and does not confuse it with a Secret of the same name.
+// TestPatchConfigMaps checks that the poll and the watch detect changes to a ConfigMap, and not to a Secret of the same name.
 func TestPatchConfigMaps(t *testing.T) {
 	kube, name := kit.FakeIndexed(t), metav1.ObjectMeta{Namespace: namespace, Name: "patches"}
 	cluster, machine := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName}}, workerAt("192.0.2.9")
@@ -116,6 +119,16 @@ func TestPatchConfigMaps(t *testing.T) {
 		}
 		if want := []int{0, 1, 0, 1, 1}; !slices.Equal(got, want) {
 			t.Errorf("the machine was enqueued %v times, want %v", got, want)
+		}
+
+		api, events := metadatafake.NewSimpleMetadataClient(kube.Scheme()), apiwatch.NewFakeWithChanSize(2, false)
+		api.PrependWatchReactor("configmaps", clienttesting.DefaultWatchReactor(events, nil))
+		events.Add(&metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "1"}})
+		events.Modify(&metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "2"}})
+		events.Stop()
+		last := s.follow(t.Context(), api, patchSource{"ConfigMap", client.ObjectKeyFromObject(cm)}, "1")
+		if n := wakes(); n != 1 || last != "2" {
+			t.Errorf("a watch from version 1 has enqueued the machine %d times and ends at version %s, want once and 2", n, last)
 		}
 	})
 }

@@ -2,54 +2,55 @@ package watch
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/metadata"
-	"k8s.io/client-go/rest"
 )
 
 // rewatchDelay is the pause after a watch has ended or failed.
 const rewatchDelay = 5 * time.Second
 
-// sourceEvents follows the metadata of all Secrets or ConfigMaps without storing any, and enqueues the machines that use a changed one.
-type sourceEvents struct {
-	sources        *patchSources
-	api            *rest.Config
-	kind, resource string
+// followSources watches the metadata of each source that the last poll has found, and of no other Secret or ConfigMap.
+func (s *patchSources) followSources(ctx context.Context) {
+	for source, stop := range s.followed {
+		if _, isUsed := s.versions[source]; !isUsed {
+			stop()
+			delete(s.followed, source)
+		}
+	}
+	for source, version := range s.versions {
+		if s.api == nil || s.followed[source] != nil {
+			continue
+		}
+		kube, err := metadata.NewForConfig(s.api)
+		if err != nil {
+			return // The poll covers all sources.
+		}
+		ctx, stop := context.WithCancel(ctx)
+		s.followed[source] = stop
+		go wait.UntilWithContext(ctx, func(ctx context.Context) { version = s.follow(ctx, kube, source, version) }, rewatchDelay)
+	}
 }
 
-// Start implements manager.Runnable.
-func (s sourceEvents) Start(ctx context.Context) error {
-	wait.UntilWithContext(ctx, func(ctx context.Context) { _ = s.follow(ctx) }, rewatchDelay) // The poll covers a failed watch.
-	return nil
-}
-
-func (s sourceEvents) follow(ctx context.Context) error {
-	kube, err := metadata.NewForConfig(s.api)
+// follow enqueues the machines of a source after each change, until the watch ends. It returns the last version.
+func (s *patchSources) follow(ctx context.Context, kube metadata.Interface, source patchSource, version string) string {
+	events, err := kube.Resource(corev1.SchemeGroupVersion.WithResource(strings.ToLower(source.kind)+"s")).Namespace(source.name.Namespace).
+		Watch(ctx, metav1.SingleObject(metav1.ObjectMeta{Name: source.name.Name}))
 	if err != nil {
-		return err
-	}
-	objects := kube.Resource(corev1.SchemeGroupVersion.WithResource(s.resource))
-	list, err := objects.List(ctx, metav1.ListOptions{Limit: 1})
-	if err != nil {
-		return err
-	}
-	events, err := objects.Watch(ctx, metav1.ListOptions{ResourceVersion: list.GetResourceVersion()})
-	if err != nil {
-		return err
+		return version // The poll covers a failed watch.
 	}
 	defer events.Stop()
 	for e := range events.ResultChan() {
-		if o, ok := e.Object.(*metav1.PartialObjectMetadata); ok {
-			changed := patchSource{kind: s.kind, name: types.NamespacedName{Namespace: o.GetNamespace(), Name: o.GetName()}}
-			for _, m := range s.sources.machinesBySource(ctx, o.GetNamespace())[changed] {
-				enqueue(ctx, s.sources.machines.events, m)
+		if o, ok := e.Object.(*metav1.PartialObjectMetadata); ok && o.GetResourceVersion() != version {
+			version = o.GetResourceVersion()
+			for _, m := range s.machinesBySource(ctx, source.name.Namespace)[source] {
+				enqueue(ctx, s.machines.events, m)
 			}
 		}
 	}
-	return nil
+	return version
 }

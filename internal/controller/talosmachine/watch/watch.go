@@ -59,10 +59,8 @@ func New(cached client.Reader, indexer client.FieldIndexer, c clock.Clock, polle
 // Start adds the background tasks to the manager. poll is how often the sources of patches are checked.
 func (s Sources) Start(mgr manager.Manager, c clock.WithTicker, poll time.Duration) error {
 	patches := newPatchSources(s.finder, mgr.GetAPIReader(), s.Machines, c, poll)
-	for _, r := range []manager.Runnable{
-		s.Nodes, s.Machines, patches,
-		sourceEvents{patches, mgr.GetConfig(), "Secret", "secrets"}, sourceEvents{patches, mgr.GetConfig(), "ConfigMap", "configmaps"},
-	} {
+	patches.api = mgr.GetConfig()
+	for _, r := range []manager.Runnable{s.Nodes, s.Machines, patches} {
 		if err := mgr.Add(r); err != nil {
 			return fmt.Errorf("cannot add a runnable of the TalosMachine controller: %w", err)
 		}
