@@ -56,7 +56,7 @@ func (a *Actor) takeOut(ctx context.Context, lock Lock, d step.Act, t Target, k 
 	return patchNode(ctx, k, n, "cordon", true, map[string]any{v1alpha1.AnnotationOutOfService: mark})
 }
 
-// ReturnToService uncordons a Node that takeOut has marked, unless a workflow has cordoned it since. Like Uncordon, it needs no lock or permit.
+// ReturnToService uncordons a Node that takeOut has marked, unless a workflow has cordoned it since. It needs no lock or permit.
 func ReturnToService(ctx context.Context, k kubernetes.Interface, node string) error {
 	n, err := k.CoreV1().Nodes().Get(ctx, node, metav1.GetOptions{})
 	if err != nil {

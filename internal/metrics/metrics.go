@@ -165,7 +165,7 @@ func State(ns, cluster, is string, out int) {
 	outOfService.WithLabelValues(ns, cluster).Set(float64(out))
 }
 
-// Voters records the etcd voters of a cluster: all, the healthy ones, and those that are down for a repair. A negative number means unknown.
+// Voters records the etcd voters of a cluster: all, the healthy ones, and those that are down for a repair. A negative number is unknown.
 func Voters(ns, cluster string, all, healthy, absent int) {
 	if all < 0 || healthy < 0 {
 		voters.DeletePartialMatch(labels(ns, cluster))

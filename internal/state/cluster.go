@@ -109,12 +109,17 @@ func (p controlPlanes) explain(reason string, members []v1alpha1.EtcdMemberObser
 	}
 	switch reason {
 	case reasons.EtcdDegraded:
-		return (isPlanned || isOutOfService) && !slices.ContainsFunc(members, func(m v1alpha1.EtcdMemberObservation) bool {
-			isOfNewMachine := m.Machine == "" && m.Learner && isPlanned
-			return len(m.Alarms) > 0 || ((m.Healthy != "yes" || m.Learner) && !p[m.Machine].IsPlanned && !isOfNewMachine)
-		})
+		return (isPlanned || isOutOfService) && !p.hasFailedMember(members, isPlanned)
 	case reasons.QuorumLost, reasons.EtcdUnknown, reasons.AwaitingMembers, reasons.APIUnavailable:
 		return isPlanned && !isUnplanned && !isOutOfService
 	}
 	return false
+}
+
+// hasFailedMember reports whether an etcd member has a problem that no requested work on its machine explains.
+func (p controlPlanes) hasFailedMember(members []v1alpha1.EtcdMemberObservation, hasPlannedWork bool) bool {
+	return slices.ContainsFunc(members, func(m v1alpha1.EtcdMemberObservation) bool {
+		isOfNewMachine := m.Machine == "" && m.Learner && hasPlannedWork
+		return len(m.Alarms) > 0 || ((m.Healthy != "yes" || m.Learner) && !p[m.Machine].IsPlanned && !isOfNewMachine)
+	})
 }

@@ -91,6 +91,12 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	if is.Changed != nil && is.Took != nil {
 		f.Changed, f.Took = is.Changed.Time, is.Took.Duration
 	}
+	addLastChange(&f, m, record)
+	return f, nil
+}
+
+// addLastChange adds the outcome of the recorded change.
+func addLastChange(f *facts.Config, m *v1alpha1.TalosMachine, record v1alpha1.ChangeRecord) {
 	switch record.Phase() {
 	case phase.Kept:
 		f.Kept, f.KeptUnready = record.Change, facts.Readiness(cmp.Or(record.NodeBefore, string(facts.NodeReady))) != facts.NodeReady
@@ -106,7 +112,6 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 	if f.Unverified || f.Reverted || f.Failed != "" {
 		f.Description, f.Talos = record.With(), record.TalosVersion()
 	}
-	return f, nil
 }
 
 // warnedRules returns the names of the validation rules in the warnings of a machine.

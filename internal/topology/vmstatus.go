@@ -1,8 +1,6 @@
 package topology
 
 import (
-	"github.com/maesh/provider-ichor/apis/reasons"
-
 	"cmp"
 	"fmt"
 	"maps"
@@ -13,6 +11,7 @@ import (
 	fnv1 "github.com/crossplane/function-sdk-go/proto/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/machineclass"
@@ -45,10 +44,7 @@ func vmStatuses(in *Input, p Plan) []topology.VMStatus {
 
 // state returns the state of a VM, and a message if there is a problem.
 func (v PlannedVM) state(in *Input, p Plan) (state, message string) {
-	replace := fmt.Sprintf("To replace the VM, add %s to spec.removals", v.Name)
-	if v.HasJoined() && v.Machine.Role == planner.ControlPlane && p.ControlPlanes == 1 {
-		replace = "This is the only control plane node: if it is lost, rebuild the cluster from a snapshot"
-	}
+	replace := v.replaceAdvice(p)
 
 	switch {
 	case in.isRefused(v.Name) && !v.Unwanted:
@@ -77,6 +73,15 @@ func (v PlannedVM) state(in *Input, p Plan) (state, message string) {
 	}
 
 	return v.startupState(in, replace)
+}
+
+// replaceAdvice returns the next step for a VM that is lost.
+func (v PlannedVM) replaceAdvice(p Plan) string {
+	if v.HasJoined() && v.Machine.Role == planner.ControlPlane && p.ControlPlanes == 1 {
+		return "This is the only control plane node: if it is lost, rebuild the cluster from a snapshot"
+	}
+
+	return fmt.Sprintf("To replace the VM, add %s to spec.removals", v.Name)
 }
 
 // memberState returns the state of a VM whose machine is approved.

@@ -110,13 +110,6 @@ func rolloutOf(c *v1alpha1.TalosCluster) *Rollout {
 	}
 }
 
-// isFinished reports whether an operation phase is terminal.
-func isFinished(phase string) bool {
-	return slices.Contains([]v1alpha1.OperationPhase{
-		v1alpha1.OperationSucceeded, v1alpha1.OperationCancelled, v1alpha1.OperationFailed, v1alpha1.OperationRejected,
-	}, v1alpha1.OperationPhase(phase))
-}
-
 // operationsOf returns the unfinished operations, oldest first, followed by the most recently finished operation.
 func operationsOf(all []*v1alpha1.TalosOperation) []Operation {
 	var found []Operation

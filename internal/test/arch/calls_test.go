@@ -186,6 +186,7 @@ var outside = []row{
 var counts = []row{
 	{"apis/v1alpha1.TalosMachine.IsApprovedControlPlane", []string{
 		"internal/survey.CountApprovedControlPlanes", "internal/controller/talosmachine.removalWorkflow.Exempt",
+		"internal/state.Cluster.findings",                               // It selects the findings that can explain a problem of etcd.
 		"internal/ichorctl/view.chain.findControlPlane",                 // It shows which one makes the number even, and counts none.
 		"internal/controller/taloscluster.credentialsJob.pendingWrites", // It lists the endpoints of a talosconfig.
 		"internal/ichorctl.Call.controlPlaneAddresses",                  // So does this one.

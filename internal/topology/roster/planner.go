@@ -129,14 +129,23 @@ func extensionsOf(i *v1alpha1.Installer) []string {
 func Observe(name string, o *v1alpha1.TalosMachine) planner.Machine {
 	p, annotations := o.Spec.ForProvider, o.GetAnnotations()
 	m := planner.Machine{
-		Entry: entryOf(name, o.GetLabels()[topology.LabelPool], p), UID: string(o.GetUID()), Created: o.GetCreationTimestamp().Time,
-		Deleting: meta.WasDeleted(o), Allowed: annotations[v1alpha1.AnnotationAllowDelete] == "true",
-		HasVM: annotations[topology.AnnotationVM] != "", Disposable: p.Reset.Disposable, Held: meta.IsPaused(o) || p.OutOfService,
+		Entry:        entryOf(name, o.GetLabels()[topology.LabelPool], p),
+		UID:          string(o.GetUID()),
+		Created:      o.GetCreationTimestamp().Time,
+		Deleting:     meta.WasDeleted(o),
+		Allowed:      annotations[v1alpha1.AnnotationAllowDelete] == "true",
+		HasVM:        annotations[topology.AnnotationVM] != "",
+		Disposable:   p.Reset.Disposable,
+		Held:         meta.IsPaused(o) || p.OutOfService,
 		OutOfService: p.OutOfService,
 		Orphaned:     o.GetManagementPolicies() != nil && o.LeftAlone(), // The API server defaults missing policies to all actions.
-		Voteless:     p.Role == v1alpha1.RoleControlPlane && o.IsVoteless(), RemovesMember: p.Unreachable.Policy == v1alpha1.UnreachableRemoveMember,
-		Ready: ConditionOf(o, xpv2.TypeReady), Reachable: ConditionOf(o, v1alpha1.TypeReachable),
-		Removable: ConditionOf(o, v1alpha1.TypeRemovable), Removal: ConditionOf(o, v1alpha1.TypeRemoval),
+		Voteless: p.Role == v1alpha1.RoleControlPlane &&
+			o.IsVoteless(),
+		RemovesMember: p.Unreachable.Policy == v1alpha1.UnreachableRemoveMember,
+		Ready:         ConditionOf(o, xpv2.TypeReady),
+		Reachable:     ConditionOf(o, v1alpha1.TypeReachable),
+		Removable:     ConditionOf(o, v1alpha1.TypeRemovable),
+		Removal:       ConditionOf(o, v1alpha1.TypeRemoval),
 	}
 	m.CanPrepare, m.Preparing = o.CanPrepareRemoval(), o.IsPreparingRemoval()
 	m.WasNamed = annotations[topology.AnnotationNamedInRemovals] != ""

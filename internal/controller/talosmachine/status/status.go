@@ -32,7 +32,7 @@ func SetCondition(mg *v1alpha1.TalosMachine, t xpv2.ConditionType, s corev1.Cond
 }
 
 // SetTransitionTimes sets the time of the conditions that differ from those at the start of the reconcile, and restores the others. Observe
-// reports drift and Update then reports the wait. If that counted as a transition, every reconcile would write thousands of waiting machines.
+// reports drift and Update then reports the wait. If that counted as a transition, every reconcile would write each waiting machine.
 func SetTransitionTimes(mg *v1alpha1.TalosMachine, before []xpv2.Condition, now time.Time) {
 	for i, c := range mg.Status.Conditions {
 		mg.Status.Conditions[i].LastTransitionTime = metav1.NewTime(now)

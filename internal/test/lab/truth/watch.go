@@ -29,7 +29,7 @@ type Watch struct {
 	kube  client.Reader
 	heard uint64
 
-	mu    sync.Mutex
+	mu      sync.Mutex
 	checker checker
 }
 
