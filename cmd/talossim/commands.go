@@ -39,8 +39,10 @@ func newCommands(app *kingpin.Application) map[string]command {
 		return (&control.Client{Address: address}).SetPower(ctx, *powerMachine, *powerState == "on")
 	})
 
-	add(app.Command("add", "Add a machine in maintenance mode."), func(ctx context.Context, address string, stdout io.Writer) error {
-		m, err := (&control.Client{Address: address}).AddMachine(ctx)
+	addMachine := app.Command("add", "Add a machine in maintenance mode.")
+	newName := addMachine.Arg("machine", "Name of the machine.").Required().String()
+	add(addMachine, func(ctx context.Context, address string, stdout io.Writer) error {
+		m, err := (&control.Client{Address: address}).AddMachine(ctx, *newName)
 		if err == nil {
 			_, err = fmt.Fprintln(stdout, m.Name, m.Address)
 		}

@@ -66,7 +66,7 @@ func TestServeAndCommands(t *testing.T) {
 	call("fault", "m2", "api-down", "on")
 	call("power", "m1", "off")
 	call("cni")
-	if got := call("add"); !strings.HasPrefix(got, "m3 127.19.8.") {
+	if got := call("add", "m3"); !strings.HasPrefix(got, "m3 127.19.8.") {
 		t.Errorf("add: %s", got)
 	}
 	table := call("machines")

@@ -276,8 +276,9 @@ func (b *bench) keepPace() {
 	got := slices.Sorted(maps.Keys(b.pace.Overdue()))
 	want := []string{
 		"credentials.taloscluster.ichor.maesh.dev", "managed/taloscluster.ichor.maesh.dev", "managed/talosmachine.ichor.maesh.dev",
-		"manifests.taloscluster.ichor.maesh.dev", "providerconfig/clusterproviderconfig", "providerconfig/providerconfig",
-		"snapshots.taloscluster.ichor.maesh.dev", "talosinventory.ichor.maesh.dev", "talosoperation.ichor.maesh.dev",
+		"manifests.taloscluster.ichor.maesh.dev", "operationstate.ichor.maesh.dev", "providerconfig/clusterproviderconfig",
+		"providerconfig/providerconfig", "snapshots.taloscluster.ichor.maesh.dev", "state.taloscluster.ichor.maesh.dev",
+		"talosinventory.ichor.maesh.dev", "talosoperation.ichor.maesh.dev",
 	}
 	if !slices.Equal(got, want) {
 		b.t.Errorf("the pace is kept by %q, want %q", got, want)

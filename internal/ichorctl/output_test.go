@@ -28,6 +28,7 @@ func TestTextFromObjectsStaysPlain(t *testing.T) {
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosCluster
 metadata: {name: prod}
+status: {conditions: [{type: Ready, status: "True", reason: Available}]}
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine

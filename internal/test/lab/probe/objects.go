@@ -10,6 +10,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
@@ -80,13 +81,14 @@ func QuorumLost(c *v1alpha1.TalosCluster) error {
 func NothingRemains(ctx context.Context, kube client.Reader, namespace string) error {
 	for _, list := range []client.ObjectList{
 		&v1alpha1.TalosMachineList{}, &v1alpha1.TalosClusterList{}, &v1alpha1.ProviderConfigUsageList{},
-		&corev1.SecretList{}, &coordinationv1.LeaseList{},
+		&corev1.SecretList{},
 	} {
 		if err := None(ctx, kube, list, client.InNamespace(namespace)); err != nil {
 			return err
 		}
 	}
-	return nil
+	notOfProvider := client.MatchingFieldsSelector{Selector: fields.OneTermNotEqualSelector("metadata.name", "provider-ichor-heartbeat")}
+	return None(ctx, kube, &coordinationv1.LeaseList{}, client.InNamespace(namespace), notOfProvider)
 }
 
 // None wants a list to be empty.

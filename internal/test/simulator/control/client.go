@@ -54,9 +54,9 @@ func (c *Client) SetPower(ctx context.Context, machine string, on bool) error {
 }
 
 // AddMachine adds a machine in maintenance mode at the next free address.
-func (c *Client) AddMachine(ctx context.Context) (Machine, error) {
+func (c *Client) AddMachine(ctx context.Context, name string) (Machine, error) {
 	out := Machine{}
-	err := c.call(ctx, http.MethodPost, "/machines", nil, &out)
+	err := c.call(ctx, http.MethodPost, "/machines", url.Values{"name": {name}}, &out)
 	return out, err
 }
 

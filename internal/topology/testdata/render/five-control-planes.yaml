@@ -81,6 +81,7 @@ status:
     ready: 0
     summary: 0/5
   endpoint: https://192.0.2.10:6443
+  state: Changing
   upToDate: 0/5
   versions:
     kubernetes: none -> v1.35.4
@@ -144,7 +145,7 @@ spec:
       name: five
   reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
     machines, annotate the TalosTopology five with ichor.maesh.dev/allow-delete: "true"
-    and delete it again'
+    and delete it again. The annotation takes effect after a few seconds'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine

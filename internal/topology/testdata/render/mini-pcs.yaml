@@ -75,6 +75,7 @@ status:
     ready: 0
     summary: 0/3
   endpoint: https://192.0.2.50:6443
+  state: Changing
   upToDate: 0/3
   versions:
     kubernetes: none -> v1.35.4
@@ -145,7 +146,7 @@ spec:
       name: mini-pcs
   reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
     machines, annotate the TalosTopology mini-pcs with ichor.maesh.dev/allow-delete:
-    "true" and delete it again'
+    "true" and delete it again. The annotation takes effect after a few seconds'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine

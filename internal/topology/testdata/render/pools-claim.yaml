@@ -109,6 +109,7 @@ status:
     ready: 0
     summary: 0/3
   endpoint: https://192.0.2.10:6443
+  state: Changing
   upToDate: 0/7
   versions:
     kubernetes: none -> v1.35.4
@@ -144,7 +145,7 @@ spec:
       name: pools
   reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
     machines, annotate the TalosTopologyClaim pools with ichor.maesh.dev/allow-delete:
-    "true" and delete it again'
+    "true" and delete it again. The annotation takes effect after a few seconds'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosCluster
@@ -213,7 +214,7 @@ spec:
       name: pools-x7k2p
   reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
     machines, annotate the TalosTopologyClaim pools with ichor.maesh.dev/allow-delete:
-    "true" and delete it again'
+    "true" and delete it again. The annotation takes effect after a few seconds'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine

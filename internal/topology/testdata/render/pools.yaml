@@ -90,6 +90,7 @@ status:
     ready: 0
     summary: 0/3
   endpoint: https://192.0.2.10:6443
+  state: Changing
   upToDate: 0/7
   versions:
     kubernetes: none -> v1.35.4
@@ -163,7 +164,7 @@ spec:
       name: pools
   reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
     machines, annotate the TalosTopology pools with ichor.maesh.dev/allow-delete:
-    "true" and delete it again'
+    "true" and delete it again. The annotation takes effect after a few seconds'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine

@@ -81,6 +81,7 @@ status:
     ready: 0
     summary: 0/1
   endpoint: https://127.10.0.11:6443
+  state: Changing
   upToDate: 0/1
   versions:
     kubernetes: none -> v1.35.4
@@ -116,7 +117,7 @@ spec:
       name: single
   reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
     machines, annotate the TalosTopologyClaim single with ichor.maesh.dev/allow-delete:
-    "true" and delete it again'
+    "true" and delete it again. The annotation takes effect after a few seconds'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosCluster
@@ -178,7 +179,7 @@ spec:
       name: single-x7k2p
   reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
     machines, annotate the TalosTopologyClaim single with ichor.maesh.dev/allow-delete:
-    "true" and delete it again'
+    "true" and delete it again. The annotation takes effect after a few seconds'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine

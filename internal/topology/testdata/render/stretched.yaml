@@ -84,6 +84,7 @@ status:
     ready: 0
     summary: 0/3
   endpoint: https://api.stretched.example.org:6443
+  state: Changing
   upToDate: 0/6
   versions:
     kubernetes: none -> v1.35.4
@@ -147,7 +148,7 @@ spec:
       name: stretched
   reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
     machines, annotate the TalosTopology stretched with ichor.maesh.dev/allow-delete:
-    "true" and delete it again'
+    "true" and delete it again. The annotation takes effect after a few seconds'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine

@@ -93,6 +93,7 @@ status:
     ready: 0
     summary: 0/3
   endpoint: https://127.10.0.10:6443
+  state: Changing
   upToDate: 0/4
   versions:
     kubernetes: none -> v1.35.4
@@ -128,7 +129,7 @@ spec:
       name: three
   reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
     machines, annotate the TalosTopologyClaim three with ichor.maesh.dev/allow-delete:
-    "true" and delete it again'
+    "true" and delete it again. The annotation takes effect after a few seconds'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosCluster
@@ -185,7 +186,7 @@ spec:
       name: three-x7k2p
   reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
     machines, annotate the TalosTopologyClaim three with ichor.maesh.dev/allow-delete:
-    "true" and delete it again'
+    "true" and delete it again. The annotation takes effect after a few seconds'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine

@@ -82,6 +82,7 @@ status:
     ready: 3
     summary: 3/4
   endpoint: https://127.10.0.10:6443
+  state: Changing
   upToDate: 4/5
   versions:
     kubernetes: none -> v1.35.4
@@ -143,7 +144,7 @@ spec:
       name: three
   reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
     machines, annotate the TalosTopology three with ichor.maesh.dev/allow-delete:
-    "true" and delete it again'
+    "true" and delete it again. The annotation takes effect after a few seconds'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine

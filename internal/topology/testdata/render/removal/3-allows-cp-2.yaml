@@ -29,6 +29,7 @@ spec:
       kind: Usage
       name: three-deletion-guard
 status:
+  activity: Removing three-cp-2
   cluster: three
   conditions:
   - lastTransitionTime: "2024-01-01T00:00:00Z"
@@ -80,6 +81,7 @@ status:
     summary: 4/4
   endpoint: https://127.10.0.10:6443
   removing: cp-2
+  state: Changing
   upToDate: 5/5
   versions:
     kubernetes: none -> v1.35.4
@@ -141,7 +143,7 @@ spec:
       name: three
   reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
     machines, annotate the TalosTopology three with ichor.maesh.dev/allow-delete:
-    "true" and delete it again'
+    "true" and delete it again. The annotation takes effect after a few seconds'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine

@@ -80,6 +80,7 @@ status:
     summary: 3/3
   endpoint: https://127.10.0.10:6443
   removing: cp-2
+  state: Changing
   upToDate: 4/4
   versions:
     kubernetes: none -> v1.35.4
@@ -141,7 +142,7 @@ spec:
       name: three
   reason: 'This is a running Talos cluster. To tear down the cluster and wipe its
     machines, annotate the TalosTopology three with ichor.maesh.dev/allow-delete:
-    "true" and delete it again'
+    "true" and delete it again. The annotation takes effect after a few seconds'
 ---
 apiVersion: ichor.maesh.dev/v1alpha1
 kind: TalosMachine
