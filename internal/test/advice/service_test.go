@@ -140,15 +140,20 @@ var serviceStories = []story{
 		name: "NoCNI",
 		begin: func(w *world) {
 			composing(1, unchanged, "cp-1")(w)
-			n := w.Node(w.box("w-1").Hostname())
-			n.Status.Conditions[0].Status, n.Status.Conditions[0].Message = corev1.ConditionFalse, "not ready: NetworkReady=false"
-			w.must(w.Kube.Tracker().Update(nodes, n, ""))
+			for _, b := range w.Machines {
+				n := w.Node(b.Hostname())
+				n.Status.Conditions[0].Status, n.Status.Conditions[0].Message = corev1.ConditionFalse, "not ready: NetworkReady=false"
+				w.must(w.Kube.Tracker().Update(nodes, n, ""))
+			}
 			w.await("the topology is blocked", hasState(v1alpha1.StateBlocked))
 		},
 		told: readyOf(poolWorker), ends: hasState(v1alpha1.StateHealthy),
 		ways: []follow{{
 			words: "use its kubeconfig to install one. Resumes automatically when the CNI runs on the Node",
-			do:    func(w *world, _ string) { w.restorePower("w-1") },
+			do: func(w *world, _ string) {
+				w.restorePower("cp-1")
+				w.restorePower("w-1")
+			},
 		}},
 	},
 	{

@@ -97,6 +97,7 @@ var vmStories = []story{
 		ways: []follow{replaceFirstVM, {words: "Restore the previous addresses", ends: hasRunningVMs, do: func(w *world, _ string) {
 			old, successor := w.vm(firstVM), w.vm("more-2")
 			old.box.Address, successor.box.Address, old.box.Down = successor.box.Address, old.box.Address, ""
+			w.nodeReady(old.box.Hostname(), corev1.ConditionTrue)
 			successor.report()
 		}}},
 	},
