@@ -18,7 +18,7 @@ func IsMachineDone(f facts.Cluster, t facts.MachineID, o Operation) bool {
 	live, reachable := m.Live.Get()
 	boot, known := live.BootID.Get()
 	switch startBoot := o.Turns[t].BootID; {
-	case startBoot != "" && (isRemoved(f, m) || isAbandoned(f, m, o)):
+	case startBoot != "" && (isRemoved(f, m) || leavesService(m, o) || isAbandoned(f, m, o)):
 		return true
 	case hasMissedCall(m, o):
 		return false
@@ -50,6 +50,8 @@ func Failure(f facts.Cluster, t facts.MachineID, o Operation) string {
 		return ""
 	case isRemoved(f, m):
 		return RemovedFailure(m.Name)
+	case leavesService(m, o):
+		return m.Name + " was taken out of service while the operation was in progress on it, so the operation did not continue"
 	case isAbandoned(f, m, o):
 		return m.Name + " had not recovered when the operation ended. Its Node stays cordoned until the machine is healthy"
 	case hasMissedCall(m, o):
@@ -66,6 +68,13 @@ func RemovedFailure(machine string) string {
 // isRemoved reports whether a machine is being removed from a cluster that continues to exist.
 func isRemoved(f facts.Cluster, m facts.Machine) bool {
 	return !f.Teardown && (m.Deleting || m.Removed)
+}
+
+// leavesService reports whether a machine in progress needs the lock to be taken out of service. It may never recover, but a shutdown
+// finishes without that.
+func leavesService(m facts.Machine, o Operation) bool {
+	node, _ := m.Node.Get()
+	return m.OutOfService && node.Exists && node.Service == facts.InService && o.Turns[m.ID].BootID != "" && o.Down != step.Shutdown
 }
 
 // isAbandoned reports whether an operation that is ending no longer waits for a machine that has not recovered.
@@ -157,7 +166,7 @@ func NextStep(f facts.Cluster, t facts.MachineID, o Operation) step.Decision {
 	if live, _ := m.Live.Get(); f.Teardown || m.Deleting || m.Removed || !m.Approved || live.Mode == facts.Maintenance {
 		return step.Done{}
 	}
-	if isAbandoned(f, m, o) {
+	if leavesService(m, o) || isAbandoned(f, m, o) {
 		return step.Done{}
 	}
 	h := newMachineRun(f, m, o)
