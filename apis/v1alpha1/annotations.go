@@ -85,6 +85,8 @@ const (
 	// AnnotationOutOfService on a workload Node marks the cordon of a machine that is out of service. The value is drained, or cordoned if
 	// the kubelet was down.
 	AnnotationOutOfService = Group + "/out-of-service"
+	// AnnotationKeepCordon on a workload Node records that a user had cordoned it before its machine was taken out of service.
+	AnnotationKeepCordon = Group + "/keep-cordon"
 
 	// AnnotationCordonedAt on a workload Node holds the time of the provider's cordon, in RFC 3339 format.
 	AnnotationCordonedAt = Group + "/cordoned-at"

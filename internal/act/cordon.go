@@ -1,6 +1,7 @@
 package act
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -53,19 +54,27 @@ func (a *Actor) takeOut(ctx context.Context, lock Lock, d step.Act, t Target, k 
 	if isDrained {
 		mark = facts.DrainedOut
 	}
-	return patchNode(ctx, k, n, "cordon", true, map[string]any{v1alpha1.AnnotationOutOfService: mark})
+	set := map[string]any{v1alpha1.AnnotationOutOfService: mark}
+	notes := n.GetAnnotations()
+	owner := cmp.Or(notes[v1alpha1.AnnotationCordonedBy], notes[v1alpha1.AnnotationOutOfService], notes[constants.AnnotationCordonedKey])
+	if n.Spec.Unschedulable && owner == "" {
+		set[v1alpha1.AnnotationKeepCordon] = "true"
+	}
+	return patchNode(ctx, k, n, "cordon", true, set)
 }
 
-// ReturnToService uncordons a Node that takeOut has marked, unless a workflow has cordoned it since. It needs no lock or permit.
+// ReturnToService undoes takeOut, unless a workflow has cordoned the Node since. A user's cordon stays. It needs no lock or permit.
 func ReturnToService(ctx context.Context, k kubernetes.Interface, node string) error {
 	n, err := k.CoreV1().Nodes().Get(ctx, node, metav1.GetOptions{})
 	if err != nil {
 		return fmt.Errorf("cannot uncordon Node %q: %w", node, err)
 	}
-	if notes := n.GetAnnotations(); notes[v1alpha1.AnnotationOutOfService] == "" || notes[v1alpha1.AnnotationCordonedBy] != "" {
+	notes := n.GetAnnotations()
+	if notes[v1alpha1.AnnotationOutOfService] == "" || notes[v1alpha1.AnnotationCordonedBy] != "" {
 		return nil
 	}
-	return patchNode(ctx, k, n, "uncordon", false, map[string]any{v1alpha1.AnnotationOutOfService: nil})
+	isKept := n.Spec.Unschedulable && notes[v1alpha1.AnnotationKeepCordon] != ""
+	return patchNode(ctx, k, n, "uncordon", isKept, map[string]any{v1alpha1.AnnotationOutOfService: nil, v1alpha1.AnnotationKeepCordon: nil})
 }
 
 // Uncordon removes every cordon that the provider set for a machine in f, and no other cordon. It is not disruptive, so it needs no lock

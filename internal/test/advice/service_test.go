@@ -109,6 +109,20 @@ var serviceStories = []story{
 		},
 	},
 	{
+		name: "CordonedWorkerIsRepaired",
+		begin: func(w *world) {
+			composing(1, unchanged, "cp-1")(w)
+			w.editNode(w.box("w-1").Hostname(), func(n *corev1.Node) { n.Spec.Unschedulable = true })
+			w.setOutOfService(true)
+			w.await("the worker is drained", isOut(poolWorker))
+		},
+		told: condition(poolWorker, v1alpha1.TypeInService),
+		ways: []follow{{words: "remove spec.forProvider.outOfService", do: func(w *world, _ string) { w.setOutOfService(false) }}},
+		ends: func(w *world) bool {
+			return w.machine(poolWorker).GetCondition(v1alpha1.TypeInService).Reason == "" && w.isCordoned(w.box("w-1").Hostname())
+		},
+	},
+	{
 		name: "RotationWithMachineOutOfService",
 		begin: rotating(func(w *world) {
 			w.editMachine("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.OutOfService = true })
