@@ -43,7 +43,8 @@ func TestStoppedEtcdIsNotQueried(t *testing.T) {
 			stage:   "booting",
 			service: "Running",
 			look: []string{
-				"BootID", "Config", "EtcdService", "EtcdStatus", "HardwareAddresses", "Image", "Status", "System", "Version", "Volumes",
+				"BootID", "Config", "EtcdService", "EtcdStatus", "HardwareAddresses", "HasPodStatuses", "Image", "Status", "System", "Version",
+				"Volumes",
 			},
 			survey: []string{
 				"BootID",
@@ -62,7 +63,8 @@ func TestStoppedEtcdIsNotQueried(t *testing.T) {
 			stage: "booting",
 			fail:  map[string]error{"EtcdService": failed(talos.NotReady)},
 			look: []string{
-				"BootID", "Config", "EtcdService", "EtcdStatus", "HardwareAddresses", "Image", "Status", "System", "Version", "Volumes",
+				"BootID", "Config", "EtcdService", "EtcdStatus", "HardwareAddresses", "HasPodStatuses", "Image", "Status", "System", "Version",
+				"Volumes",
 			},
 			survey: []string{
 				"BootID",

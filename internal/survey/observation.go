@@ -2,6 +2,8 @@ package survey
 
 import (
 	"context"
+	"errors"
+	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"golang.org/x/sync/errgroup"
@@ -20,6 +22,8 @@ type Observation struct {
 	Live facts.Live
 	// Unmet lists the unmet readiness conditions that Talos reports in the booting and running stages.
 	Unmet []string
+	// AwaitsStaticPods is true if a control plane has just booted, and is ready only because its static pods have no status yet.
+	AwaitsStaticPods bool
 	// Config is the running and the persisted configuration, including secrets. It is unknown in maintenance mode.
 	Config facts.Known[talos.Config]
 	// Etcd is the status of the machine's etcd member. It is unknown for workers.
@@ -51,7 +55,7 @@ func readDisks(ctx context.Context, m Machine) (d Disks, err error) {
 	return d, err
 }
 
-// Observe reads the identity and the state of one machine. It makes at most six calls, plus two after each boot, two while the machine
+// Observe reads the identity and the state of one machine. It makes at most six calls, plus four after each boot, two while the machine
 // is not ready, one for a pinned hardware address, and one for volumes. An unreachable machine results in a classified error from package
 // talos, and is never reported as nonexistent.
 func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Access) (Observation, error) {
@@ -109,7 +113,30 @@ func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Acce
 	o.Image = s.images.get(m.GetUID(), o.Live, func() (talos.Image, error) { return id.talosAPI.Image(ctx) })
 	o.HardwareAddresses = s.hardwareAddresses.get(m.GetUID(), o.Live, func() ([]string, error) { return id.talosAPI.HardwareAddresses(ctx) })
 	o.Volumes = observeVolumes(ctx, id.talosAPI, m.Spec.ForProvider.Reset.Wipe, o)
+	o.AwaitsStaticPods = s.awaitsStaticPods(ctx, m, id.talosAPI, o.Live)
 	return o, nil
+}
+
+// podStatusLimit is how long after a boot the status of the static pods is expected. It never appears if the kubelet waits for a serving
+// certificate.
+const podStatusLimit = 3 * time.Minute
+
+// awaitsStaticPods queries a ready control plane until its static pods have a status, once for each boot.
+func (s *Surveyor) awaitsStaticPods(ctx context.Context, m *v1alpha1.TalosMachine, talosAPI Machine, live facts.Live) (awaits bool) {
+	if m.Spec.ForProvider.Role != v1alpha1.RoleControlPlane || live.Stage != stageRunning || !live.Ready {
+		return false
+	}
+	s.startedPods.get(m.GetUID(), live, func() (struct{}, error) {
+		if has, err := talosAPI.HasPodStatuses(ctx); has || err != nil {
+			return struct{}{}, err
+		}
+		booted, err := talosAPI.BootTime(ctx)
+		if awaits = err == nil && s.clock.Since(booted).Abs() < podStatusLimit; awaits {
+			err = errors.New("the static pods have no status")
+		}
+		return struct{}{}, err
+	})
+	return awaits
 }
 
 // observeMember reads the status of a control plane node's etcd member. It first checks the service of a machine that is not running and

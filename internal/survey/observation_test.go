@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"github.com/google/go-cmp/cmp"
@@ -101,6 +102,27 @@ func TestObserveCallBudget(t *testing.T) {
 				t.Errorf("the schematic of a forgotten machine: got %+v, want ghi", o.Image)
 			}
 		})
+	}
+}
+
+func TestObserveControlPlaneWithoutPodStatuses(t *testing.T) {
+	a := &fakeAccess{configured: threeMembers()}
+	m := a.configured["addr-cp-1"]
+	s, _ := surveyor(t, a)
+	for _, tc := range []struct {
+		boot         string
+		uptime       time.Duration
+		lacks, wants bool
+	}{
+		{"first", time.Minute, true, true},
+		{"first", time.Minute, false, false},
+		{"second", time.Minute, true, true},
+		{"second", podStatusLimit, true, false},
+	} {
+		m.BootID, m.BootTime, m.LacksPodStatuses = tc.boot, s.clock.Now().Add(-tc.uptime), tc.lacks
+		if o, err := s.Observe(t.Context(), machineObject("cp-1"), a); err != nil || o.AwaitsStaticPods != tc.wants {
+			t.Errorf("%+v: AwaitsStaticPods is %t, with the error %v", tc, o.AwaitsStaticPods, err)
+		}
 	}
 }
 

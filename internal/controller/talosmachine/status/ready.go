@@ -45,6 +45,8 @@ func MarkReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 	case !live.Ready:
 		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable,
 			"Talos reports that the machine is not ready: "+strings.Join(o.Unmet, "; ")+problem)
+	case o.AwaitsStaticPods:
+		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The static pods of the control plane are starting")
 	case etcd.HasOldData(f, m):
 		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.EtcdSplit,
 			"The etcd member of the machine has data from before the last restore, as described in the conditions of the TalosCluster")
