@@ -1,8 +1,13 @@
 package status
 
 import (
+	"slices"
 	"testing"
+	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
@@ -26,5 +31,17 @@ func TestPreviousTalosVersion(t *testing.T) {
 				t.Errorf("got %q, want %q", at.EarlierTalosVersion, tc.want)
 			}
 		})
+	}
+}
+
+func TestUnreachableTimeSurvivesAnotherError(t *testing.T) {
+	mg, start := &v1alpha1.TalosMachine{}, time.Unix(1000, 0)
+	for i, cause := range []string{"connection refused", "no route to host"} {
+		before := slices.Clone(mg.Status.Conditions)
+		SetCondition(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reasons.Unreachable, cause)
+		SetTransitionTimes(mg, before, start.Add(time.Duration(i)*time.Minute))
+	}
+	if got := mg.GetCondition(v1alpha1.TypeReachable).LastTransitionTime; !got.Time.Equal(start) {
+		t.Errorf("the machine is unreachable since %s, want %s", got, start)
 	}
 }

@@ -33,10 +33,14 @@ func SetCondition(mg *v1alpha1.TalosMachine, t xpv2.ConditionType, s corev1.Cond
 
 // SetTransitionTimes sets the time of the conditions that differ from those at the start of the reconcile, and restores the others. Observe
 // reports drift and Update then reports the wait. If that counted as a transition, every reconcile would write each waiting machine.
+// The error of an unreachable machine can vary, and must not restart the time that the machine has to return.
 func SetTransitionTimes(mg *v1alpha1.TalosMachine, before []xpv2.Condition, now time.Time) {
 	for i, c := range mg.Status.Conditions {
 		mg.Status.Conditions[i].LastTransitionTime = metav1.NewTime(now)
-		if same := slices.IndexFunc(before, c.Equal); same >= 0 {
+		isSame := func(o xpv2.Condition) bool {
+			return c.Equal(o) || (c.Type == v1alpha1.TypeReachable && o.Type == c.Type && o.Reason == c.Reason)
+		}
+		if same := slices.IndexFunc(before, isSame); same >= 0 {
 			mg.Status.Conditions[i].LastTransitionTime = before[same].LastTransitionTime
 		}
 	}
