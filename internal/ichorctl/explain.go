@@ -1,6 +1,7 @@
 package ichorctl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,7 +73,7 @@ func (p *printer) chain(all []view.Link, missing []string) string {
 			if l.Level > 0 {
 				branch = strings.Repeat("   ", l.Level-1) + "└─ "
 			}
-			p.linef("%s%s  %s  %s", branch, p.colorize(bold, shortName(l.Object)), l.Reason, p.colorize(faint, p.age(l.Since)))
+			p.linef("%s%s  %s  %s", branch, p.colorize(bold, shortName(cmp.Or(l.Owner, l.Object))), l.Reason, p.colorize(faint, p.age(l.Since)))
 		}
 		p.wrap(indent+"  ", l.Message)
 	}

@@ -17,6 +17,8 @@ type Link struct {
 	Level int `json:"level"`
 	// Object is the object as kind/name. It is empty if the link has only a message.
 	Object string `json:"object,omitempty"`
+	// Owner is the topology or the claim that defines the cluster in Object, as kind/name.
+	Owner string `json:"owner,omitempty"`
 	// Reason is the condition reason or phase. It is empty if the object is idle.
 	Reason  string     `json:"reason,omitempty"`
 	Message string     `json:"message,omitempty"`
@@ -42,6 +44,9 @@ func Explain(o Objects, namespace, object string, now time.Time) []Link {
 		if cluster.IsComposed {
 			c.links[i].Message = state.ForTopology(c.links[i].Message)
 		}
+	}
+	if t := o.Topologies.Find(namespace, cluster.Name); t != nil && c.links[0].Object == v1alpha1.TalosClusterKind+"/"+cluster.Name {
+		c.links[0].Owner = t.object()
 	}
 	return c.links
 }
