@@ -61,7 +61,7 @@ const (
 	EtcdSplit = "EtcdSplit"
 	// EtcdNotBootstrapped means that etcd has not been bootstrapped yet.
 	EtcdNotBootstrapped = "NotBootstrapped"
-	// EtcdUnknown means that no control plane node reported the state of etcd.
+	// EtcdUnknown means that no control plane node reported the state of etcd, or its alarms.
 	EtcdUnknown = "EtcdUnknown"
 )
 

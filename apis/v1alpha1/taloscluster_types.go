@@ -280,6 +280,10 @@ type EtcdObservation struct {
 	// +optional
 	Term int64 `json:"term,omitempty"`
 
+	// UnconfirmedSince is when etcd stopped reporting its leader, its members or its alarms. It is unset while etcd reports them.
+	// +optional
+	UnconfirmedSince *metav1.Time `json:"unconfirmedSince,omitempty"`
+
 	// Members lists the etcd members, sorted by ID.
 	// +optional
 	// +listType=map

@@ -1028,6 +1028,12 @@ spec:
                           elected. It increases with each election.
                         format: int64
                         type: integer
+                      unconfirmedSince:
+                        description: UnconfirmedSince is when etcd stopped reporting
+                          its leader, its members or its alarms. It is unset while
+                          etcd reports them.
+                        format: date-time
+                        type: string
                     type: object
                   outOfService:
                     description: OutOfService names the TalosMachines that are out

@@ -6,6 +6,7 @@ import (
 	"math/bits"
 	"slices"
 	"strings"
+	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -31,6 +32,33 @@ type etcdHealth struct {
 	voters, healthy int // unknownCount if no voter returned the member list.
 	reason          xpv2.ConditionReason
 	message         string
+	// unconfirmedSince is when etcd stopped reporting its leader, its members or its alarms, or nil.
+	unconfirmedSince *metav1.Time
+	// isBriefGap is true while an election or a slow query explains that. The conditions then keep their values.
+	isBriefGap bool
+}
+
+// maxGap is how long etcd may need to elect a leader after a member has left, or to respond to a query for its alarms again.
+const maxGap = 30 * time.Second
+
+// after returns the health with the duration of a gap in the reports of etcd, which continues that of the previous observation.
+func (h etcdHealth) after(previous v1alpha1.EtcdObservation, f facts.Cluster) etcdHealth {
+	isLeaderless := h.reason == reasons.QuorumLost || h.reason == reasons.EtcdUnknown
+	lacksAlarms := h.reason == reasons.EtcdDegraded && !f.Etcd.Alarms.IsKnown()
+	if !isLeaderless && !lacksAlarms {
+		return h
+	}
+	h.unconfirmedSince = cmp.Or(previous.UnconfirmedSince, new(metav1.NewTime(f.TakenAt).Rfc3339Copy()))
+	isExplained := (lacksAlarms && h.healthy == h.voters) || isMemberLeaving(f)
+	h.isBriefGap = isExplained && f.TakenAt.Sub(h.unconfirmedSince.Time) < maxGap
+	return h
+}
+
+// isMemberLeaving reports whether the provider is removing an etcd member, and all other control planes respond.
+func isMemberLeaving(f facts.Cluster) bool {
+	isLeaving := func(m facts.Machine) bool { return m.Record != nil && m.Record.Member != 0 && !m.Removed }
+	isSilent := func(m facts.Machine) bool { return m.IsApprovedControlPlane() && m.Record == nil && !m.Live.IsKnown() }
+	return slices.ContainsFunc(f.Machines, isLeaving) && !slices.ContainsFunc(f.Machines, isSilent)
 }
 
 // healthOf summarizes the etcd health, with a condition reason and message.

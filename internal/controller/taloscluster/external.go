@@ -100,22 +100,24 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	if err != nil {
 		return managed.ExternalObservation{}, err
 	}
-	h, d := healthOf(f), e.nextBootstrap(ctx, c, f, p)
+	h, d := healthOf(f).after(c.Status.AtProvider.Etcd, f), e.nextBootstrap(ctx, c, f, p)
 	setObservation(c, f, h, approved, lock)
 	recordClusterMetrics(c, h, lock, e.clock.Now())
-	ready := e.readiness(f, h, d)
-	if err := p.checkNotDeleted(); err != nil {
-		// Report this in Ready as well as Synced. In a terminating namespace, publishing fails and its error would hide this one.
-		ready.Message = strings.TrimPrefix(ready.Message+"; "+err.Error(), "; ")
-	}
 	r := rolloutOf(f, c, lock)
 	c.Status.AtProvider.Rollout = r.observation(c, e.clock.Now())
 	c.Status.AtProvider.Rollout.NewerCheckpoint = f.Rollout.RestoreHold
 	r.recordMetrics(c)
-	e.setConditions(c, transitioningCondition(approved), etcdHealthyCondition(h), r.condition(), ready)
+	e.setConditions(c, transitioningCondition(approved))
+	if !h.isBriefGap {
+		e.setConditions(c, etcdHealthyCondition(h))
+	}
+	e.setConditions(c, r.condition())
+	if !h.isBriefGap {
+		e.setConditions(c, withPKIError(e.readiness(f, h, d), p))
+	}
 	e.requestManifests(c, r)
 	if c.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue || h.voters < approved || approved != f.ApprovedControlPlanes() ||
-		r.Active {
+		r.Active || h.isBriefGap {
 		// Requeue sooner while the cluster is changing, or if the survey is older than the event that triggered this reconcile.
 		e.hints.Set(name(c))
 	}
@@ -132,6 +134,15 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 		idle.Mark(ctx, e.probeOf(name(c), f))
 	}
 	return managed.ExternalObservation{ResourceExists: true, ResourceUpToDate: e.todo == nil}, nil
+}
+
+// withPKIError adds a deleted PKI Secret to the Ready condition. In a terminating namespace, publishing fails and its error would hide that
+// one in Synced.
+func withPKIError(ready xpv2.Condition, p *clusterPKI) xpv2.Condition {
+	if err := p.checkNotDeleted(); err != nil {
+		ready.Message = strings.TrimPrefix(ready.Message+"; "+err.Error(), "; ")
+	}
+	return ready
 }
 
 // nextTask returns the next task, or nil. Tasks that protect the PKI come before tasks that depend on it.

@@ -24,7 +24,8 @@ func (e *external) isIdle(c *v1alpha1.TalosCluster, lock *clusterlock.Info, bega
 		}
 	}
 	_, awaitsRenewal := c.GetAnnotations()[v1alpha1.AnnotationRenewCredentials]
-	return e.probeOf != nil && e.todo == nil && !awaitsRenewal && lock == nil && !takenAt.Before(began)
+	isConfirmed := c.Status.AtProvider.Etcd.UnconfirmedSince == nil
+	return e.probeOf != nil && isConfirmed && e.todo == nil && !awaitsRenewal && lock == nil && !takenAt.Before(began)
 }
 
 // labelTask returns a task that adds the cluster label to the connection Secret, or nil. Only Secrets with that label are watched, and

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
@@ -17,9 +19,11 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 )
@@ -312,4 +316,47 @@ func (o openers) Open(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Cli
 		return nil, o.err
 	}
 	return clients{}, nil
+}
+
+func TestConditionsDuringGapInEtcdReports(t *testing.T) {
+	slowAlarms := func(f *facts.Cluster) { f.Etcd.Alarms = facts.Unknown[[]facts.Alarm]("no response") }
+	leaving := func(f *facts.Cluster) {
+		f.Machines[2].Deleting, f.Machines[2].Record = true, &facts.Record{Member: 0xa3}
+	}
+	const up, lost = "True Available, True " + reasons.EtcdAllHealthy, "False QuorumLost, False QuorumLost"
+	for name, tc := range map[string]struct {
+		facts        facts.Cluster
+		first, later string
+	}{
+		"UnknownAlarms":      {controlPlanes(3, slowAlarms), up, "Unknown EtcdUnknown, False " + reasons.EtcdDegraded},
+		"ElectionAfterLeave": {controlPlanes(3, leaving, leaderless), up, lost},
+		"FailureDuringLeave": {controlPlanes(3, leaving, silent(1), leaderless), lost, lost},
+		"LostQuorum":         {controlPlanes(3, leaderless), lost, lost},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ours, _ := bundle(t, 0)
+			c := newCluster()
+			api := newAPI(t, c, pkiSecret(ours), connectionSecret(t))
+			expect := func(f facts.Cluster, elapsed time.Duration, want string) {
+				t.Helper()
+				f.TakenAt = testNow.Add(elapsed)
+				e := &external{
+					kube: api, uncached: api, pkiStore: &pkiStore{kube: api, uncached: api}, cache: cacheOf(f), locks: &freeLocks{},
+					clock: newClock(), record: &events{}, hints: requeue.NewHints(0),
+				}
+				if _, err := e.Observe(t.Context(), c); err != nil {
+					t.Fatal(err)
+				}
+				ready, etcd := c.GetCondition(xpv2.TypeReady), c.GetCondition(v1alpha1.TypeEtcdHealthy)
+				if got := fmt.Sprintf("%s %s, %s %s", ready.Status, ready.Reason, etcd.Status, etcd.Reason); got != want {
+					t.Errorf("after %s, Ready and EtcdHealthy are %q, want %q", elapsed, got, want)
+				}
+			}
+			for _, start := range []time.Duration{0, time.Hour} { // An earlier gap does not shorten the second one.
+				expect(controlPlanes(3), start, up)
+				expect(tc.facts, start, tc.first)
+				expect(tc.facts, start+maxGap, tc.later)
+			}
+		})
+	}
 }

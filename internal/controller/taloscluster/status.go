@@ -36,8 +36,8 @@ func setObservation(c *v1alpha1.TalosCluster, f facts.Cluster, h etcdHealth, app
 		Voters:        intstr.FromInt(h.voters),
 		HealthyVoters: intstr.FromInt(h.healthy),
 	}
-	o.Etcd = v1alpha1.EtcdObservation{Leader: h.leader, Term: h.term, Members: h.members}
-	o.Versions.Talos, o.Versions.Kubernetes = upgrade.Observed(f.Machines)
+	o.Etcd = v1alpha1.EtcdObservation{Leader: h.leader, Term: h.term, Members: h.members, UnconfirmedSince: h.unconfirmedSince}
+	o.Versions.Talos, o.Versions.Kubernetes = upgrade.Observed(f.Machines, o.Versions.Kubernetes)
 	o.Snapshot, _ = c.LastSnapshot() // The next snapshot replaces an unreadable record.
 	o.Removal, o.OutOfService = nil, nil
 	for i := range f.Machines {
@@ -142,6 +142,9 @@ func readyCondition(f facts.Cluster, h etcdHealth) xpv2.Condition {
 		return no(reasons.Bootstrapping, "etcd is up, and the Kubernetes API is starting")
 	case !isAPIReachable(f):
 		return no(reasons.APIUnavailable, "The Kubernetes API of the cluster is unreachable"+apiErrorDetail(f))
+	case h.unconfirmedSince != nil:
+		return conditions.New(xpv2.TypeReady, corev1.ConditionUnknown, reasons.EtcdUnknown, "The etcd alarms cannot be read, so etcd may "+
+			"reject writes")
 	}
 	return conditions.New(xpv2.TypeReady, corev1.ConditionTrue, xpv2.ReasonAvailable, "")
 }

@@ -15,11 +15,14 @@ import (
 type Versions struct{ Talos, Kubernetes string }
 
 // Observed returns the distinct versions that the machines run, sorted.
-func Observed(machines []facts.Machine) (talos, kubernetes []string) {
+// A machine that is out of service and has lost its Node counts with the oldest of the previous Kubernetes versions.
+func Observed(machines []facts.Machine, previous []string) (talos, kubernetes []string) {
 	for _, m := range machines {
 		node, _ := m.Node.Get()
 		if node.KubeletVersion != "" {
 			kubernetes = append(kubernetes, node.KubeletVersion)
+		} else if m.OutOfService && m.Approved && !m.Untouched && !m.Deleting {
+			kubernetes = append(kubernetes, previous[:min(1, len(previous))]...)
 		}
 		if m.Config.APIServer != "" && m.IsApprovedControlPlane() { // The API server is upgraded first, and an older one may not read its data.
 			kubernetes = append(kubernetes, m.Config.APIServer)
@@ -94,7 +97,7 @@ func ClusterNotice(f facts.Cluster, desired Versions) string {
 	if excluded := func(m facts.Machine) bool { return !rollout.Includes(m) }; slices.ContainsFunc(machines, excluded) {
 		machines = slices.DeleteFunc(slices.Clone(machines), excluded)
 	}
-	talos, kubernetes := Observed(machines)
+	talos, kubernetes := Observed(machines, nil)
 	var lines []string
 	if v := newest(desired.Talos, talos...); v != desired.Talos {
 		lines = append(lines, "talos: "+v)
