@@ -53,6 +53,6 @@ func (c *bootCache[T]) forget(machine types.UID) {
 // Forget drops the cached data of a deleted TalosMachine.
 func (c *Cache) Forget(machine types.UID) {
 	c.surveyor.images.forget(machine)
-	c.surveyor.startedPods.forget(machine)
+	c.surveyor.startedServers.forget(machine)
 	c.surveyor.hardwareAddresses.forget(machine)
 }

@@ -25,7 +25,7 @@ func TestStoppedEtcdIsNotQueried(t *testing.T) {
 		},
 		"Finished": {
 			stage: "running", service: "Finished",
-			look:   []string{"BootID", "Config", "EtcdStatus", "HardwareAddresses", "Image", "Status", "System", "Version"},
+			look:   []string{"BootID", "BootTime", "Config", "EtcdStatus", "HardwareAddresses", "Image", "Status", "System", "Version"},
 			survey: []string{"BootID", "Checkpoint", "EtcdService", "Nodename", "Status", "System", "Version"},
 		},
 		"Failed": {
@@ -43,8 +43,7 @@ func TestStoppedEtcdIsNotQueried(t *testing.T) {
 			stage:   "booting",
 			service: "Running",
 			look: []string{
-				"BootID", "Config", "EtcdService", "EtcdStatus", "HardwareAddresses", "HasPodStatuses", "Image", "Status", "System", "Version",
-				"Volumes",
+				"BootID", "Config", "EtcdService", "EtcdStatus", "HardwareAddresses", "Image", "Status", "System", "Version", "Volumes",
 			},
 			survey: []string{
 				"BootID",
@@ -63,8 +62,7 @@ func TestStoppedEtcdIsNotQueried(t *testing.T) {
 			stage: "booting",
 			fail:  map[string]error{"EtcdService": failed(talos.NotReady)},
 			look: []string{
-				"BootID", "Config", "EtcdService", "EtcdStatus", "HardwareAddresses", "HasPodStatuses", "Image", "Status", "System", "Version",
-				"Volumes",
+				"BootID", "Config", "EtcdService", "EtcdStatus", "HardwareAddresses", "Image", "Status", "System", "Version", "Volumes",
 			},
 			survey: []string{
 				"BootID",

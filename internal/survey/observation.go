@@ -3,14 +3,17 @@ package survey
 import (
 	"context"
 	"errors"
+	"net"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
 const whyNotObserved = "it is not read when a single machine is observed"
@@ -22,8 +25,8 @@ type Observation struct {
 	Live facts.Live
 	// Unmet lists the unmet readiness conditions that Talos reports in the booting and running stages.
 	Unmet []string
-	// AwaitsStaticPods is true if a control plane has just booted, and is ready only because its static pods have no status yet.
-	AwaitsStaticPods bool
+	// AwaitsAPIServer is true if a control plane has just booted, and is ready only because Talos ignores static pods without a status.
+	AwaitsAPIServer bool
 	// Config is the running and the persisted configuration, including secrets. It is unknown in maintenance mode.
 	Config facts.Known[talos.Config]
 	// Etcd is the status of the machine's etcd member. It is unknown for workers.
@@ -113,28 +116,33 @@ func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Acce
 	o.Image = s.images.get(m.GetUID(), o.Live, func() (talos.Image, error) { return id.talosAPI.Image(ctx) })
 	o.HardwareAddresses = s.hardwareAddresses.get(m.GetUID(), o.Live, func() ([]string, error) { return id.talosAPI.HardwareAddresses(ctx) })
 	o.Volumes = observeVolumes(ctx, id.talosAPI, m.Spec.ForProvider.Reset.Wipe, o)
-	o.AwaitsStaticPods = s.awaitsStaticPods(ctx, m, id.talosAPI, o.Live)
+	o.AwaitsAPIServer = s.awaitsAPIServer(ctx, m, a, o.Live)
 	return o, nil
 }
 
-// podStatusLimit is how long after a boot the status of the static pods is expected. It never appears if the kubelet waits for a serving
-// certificate.
-const podStatusLimit = 3 * time.Minute
+// serverStartLimit is how long after a boot the API server counts as starting. Later, a firewall may be what refuses the connection.
+const serverStartLimit = 3 * time.Minute
 
-// awaitsStaticPods queries a ready control plane until its static pods have a status, once for each boot.
-func (s *Surveyor) awaitsStaticPods(ctx context.Context, m *v1alpha1.TalosMachine, talosAPI Machine, live facts.Live) (awaits bool) {
+// awaitsAPIServer probes the API server of a ready control plane until it has started, once for each boot.
+func (s *Surveyor) awaitsAPIServer(ctx context.Context, m *v1alpha1.TalosMachine, a Access, live facts.Live) (awaits bool) {
 	if m.Spec.ForProvider.Role != v1alpha1.RoleControlPlane || live.Stage != stageRunning || !live.Ready {
 		return false
 	}
-	s.startedPods.get(m.GetUID(), live, func() (struct{}, error) {
-		if has, err := talosAPI.HasPodStatuses(ctx); has || err != nil {
-			return struct{}{}, err
+	at := m.Spec.ForProvider.Address
+	s.startedServers.get(m.GetUID(), live, func() (done struct{}, _ error) {
+		booted, err := a.Machine(at).BootTime(ctx)
+		if err != nil || s.clock.Since(booted).Abs() >= serverStartLimit {
+			return done, err
 		}
-		booted, err := talosAPI.BootTime(ctx)
-		if awaits = err == nil && s.clock.Since(booted).Abs() < podStatusLimit; awaits {
-			err = errors.New("the static pods have no status")
+		pods, err := a.Machine(at).StaticPods(ctx)
+		probe := connect.Refused
+		if pod, ok := facts.Find(pods, isAPIServer); ok {
+			probe = a.Ready(ctx, net.JoinHostPort(address.Host(at), pod.Port))
 		}
-		return struct{}{}, err
+		if awaits = err == nil && (probe == connect.Refused || probe == connect.NotReady); awaits {
+			err = errors.New("the API server is starting")
+		}
+		return done, err
 	})
 	return awaits
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/test/kit"
@@ -105,23 +106,28 @@ func TestObserveCallBudget(t *testing.T) {
 	}
 }
 
-func TestObserveControlPlaneWithoutPodStatuses(t *testing.T) {
+func TestObserveStartingAPIServer(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers()}
 	m := a.configured["addr-cp-1"]
+	m.Pods = []talos.StaticPod{{Name: apiServerPod, Port: "6443"}}
 	s, _ := surveyor(t, a)
 	for _, tc := range []struct {
-		boot         string
-		uptime       time.Duration
-		lacks, wants bool
+		boot   string
+		uptime time.Duration
+		probe  connect.Readiness
+		want   bool
 	}{
-		{"first", time.Minute, true, true},
-		{"first", time.Minute, false, false},
-		{"second", time.Minute, true, true},
-		{"second", podStatusLimit, true, false},
+		{"first", time.Minute, connect.Refused, true},
+		{"first", time.Minute, connect.NotReady, true},
+		{"first", time.Minute, connect.Ready, false},
+		{"first", time.Minute, connect.Refused, false},
+		{"second", time.Minute, connect.Refused, true},
+		{"second", serverStartLimit, connect.Refused, false},
+		{"third", time.Minute, connect.Unreachable, false},
 	} {
-		m.BootID, m.BootTime, m.LacksPodStatuses = tc.boot, s.clock.Now().Add(-tc.uptime), tc.lacks
-		if o, err := s.Observe(t.Context(), machineObject("cp-1"), a); err != nil || o.AwaitsStaticPods != tc.wants {
-			t.Errorf("%+v: AwaitsStaticPods is %t, with the error %v", tc, o.AwaitsStaticPods, err)
+		m.BootID, m.BootTime, a.ready = tc.boot, s.clock.Now().Add(-tc.uptime), map[string]connect.Readiness{"addr-cp-1:6443": tc.probe}
+		if o, err := s.Observe(t.Context(), machineObject("cp-1"), a); err != nil || o.AwaitsAPIServer != tc.want {
+			t.Errorf("%+v: AwaitsAPIServer is %t, with the error %v", tc, o.AwaitsAPIServer, err)
 		}
 	}
 }

@@ -49,7 +49,6 @@ type Machine interface {
 	EtcdMembers(ctx context.Context) ([]talos.Member, error)
 	EtcdAlarms(ctx context.Context) ([]talos.Alarm, error)
 	StaticPods(ctx context.Context) ([]talos.StaticPod, error)
-	HasPodStatuses(ctx context.Context) (bool, error)
 	Kubelet(ctx context.Context) (talos.Kubelet, error)
 	SideroLink(ctx context.Context) (string, error)
 	Volumes(ctx context.Context) ([]talos.Volume, error)
@@ -129,7 +128,7 @@ type Surveyor struct {
 
 	images            bootCache[talos.Image]
 	hardwareAddresses bootCache[[]string]
-	startedPods       bootCache[struct{}]
+	startedServers    bootCache[struct{}]
 	nodeLists         nodeLists
 	// reads shares one read of a cluster's objects among concurrent callers.
 	reads consistent.Reads[types.NamespacedName, *objects]

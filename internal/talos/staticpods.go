@@ -50,14 +50,6 @@ func (c *Client) StaticPods(ctx context.Context) ([]StaticPod, error) {
 	})
 }
 
-// HasPodStatuses reports whether the kubelet has reported any static pod. Until then, the readiness of Talos ignores these pods.
-func (c *Client) HasPodStatuses(ctx context.Context) (bool, error) {
-	return read(ctx, c, "read the status of the static pods", func(ctx context.Context, n *conn) (bool, error) {
-		list, err := listResources[*k8s.StaticPodStatus](ctx, n, k8s.NamespaceName, k8s.StaticPodStatusType)
-		return len(list) > 0, err
-	})
-}
-
 // annotationsOf returns the annotations of an unstructured pod.
 func annotationsOf(pod map[string]any) map[string]string {
 	metadata, _ := pod["metadata"].(map[string]any)

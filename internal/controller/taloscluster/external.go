@@ -107,17 +107,11 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	c.Status.AtProvider.Rollout = r.observation(c, e.clock.Now())
 	c.Status.AtProvider.Rollout.NewerCheckpoint = f.Rollout.RestoreHold
 	r.recordMetrics(c)
-	e.setConditions(c, transitioningCondition(approved))
-	if !h.isBriefGap {
-		e.setConditions(c, etcdHealthyCondition(h))
-	}
-	e.setConditions(c, r.condition())
-	if !h.isBriefGap {
-		e.setConditions(c, withPKIError(e.readiness(f, h, d), p))
-	}
+	e.setConditions(c, transitioningCondition(approved), r.condition())
+	e.reportHealth(c, h, withPKIError(e.readiness(f, h, d), p))
 	e.requestManifests(c, r)
 	if c.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue || h.voters < approved || approved != f.ApprovedControlPlanes() ||
-		r.Active || h.isBriefGap {
+		r.Active {
 		// Requeue sooner while the cluster is changing, or if the survey is older than the event that triggered this reconcile.
 		e.hints.Set(name(c))
 	}
@@ -134,6 +128,15 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 		idle.Mark(ctx, e.probeOf(name(c), f))
 	}
 	return managed.ExternalObservation{ResourceExists: true, ResourceUpToDate: e.todo == nil}, nil
+}
+
+// reportHealth sets the conditions EtcdHealthy and Ready, unless etcd is expected to respond again shortly.
+func (e *external) reportHealth(c *v1alpha1.TalosCluster, h etcdHealth, ready xpv2.Condition) {
+	if h.isBriefGap {
+		e.hints.Set(name(c))
+		return
+	}
+	e.setConditions(c, etcdHealthyCondition(h), ready)
 }
 
 // withPKIError adds a deleted PKI Secret to the Ready condition. In a terminating namespace, publishing fails and its error would hide that

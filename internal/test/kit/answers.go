@@ -33,8 +33,6 @@ type State struct {
 	Alarms  []talos.Alarm
 	// Pods of its control plane.
 	Pods []talos.StaticPod
-	// LacksPodStatuses is true before its kubelet has reported them.
-	LacksPodStatuses bool
 	// Kubelet as it is started.
 	Kubelet talos.Kubelet
 	// Omni is the host that manages it besides, if one does.
@@ -182,12 +180,6 @@ func (a Answers) SideroLink(context.Context) (string, error) {
 func (a Answers) StaticPods(context.Context) ([]talos.StaticPod, error) {
 	s, err := a.Ask("StaticPods")
 	return s.Pods, err
-}
-
-// HasPodStatuses reports whether its kubelet has reported the static pods.
-func (a Answers) HasPodStatuses(context.Context) (bool, error) {
-	s, err := a.Ask("HasPodStatuses")
-	return !s.LacksPodStatuses, err
 }
 
 // Manifests are what its control plane carries for Kubernetes.

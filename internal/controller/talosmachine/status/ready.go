@@ -45,13 +45,11 @@ func MarkReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 	case !live.Ready:
 		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable,
 			"Talos reports that the machine is not ready: "+strings.Join(o.Unmet, "; ")+problem)
-	case o.AwaitsStaticPods:
-		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The static pods of the control plane are starting")
 	case etcd.HasOldData(f, m):
 		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.EtcdSplit,
 			"The etcd member of the machine has data from before the last restore, as described in the conditions of the TalosCluster")
 	default:
-		markNodeReady(mg, m)
+		markNodeReady(mg, o, m)
 	}
 	addVolumeErrors(mg)
 }
@@ -61,9 +59,11 @@ func lacksNetwork(m facts.Machine) bool {
 	return node.LacksNetwork
 }
 
-// markNodeReady reports whether the Node of a healthy machine can take workloads.
-func markNodeReady(mg *v1alpha1.TalosMachine, m facts.Machine) {
+// markNodeReady reports whether the Node of a healthy machine can take workloads, and whether its API server has started.
+func markNodeReady(mg *v1alpha1.TalosMachine, o survey.Observation, m facts.Machine) {
 	switch {
+	case o.AwaitsAPIServer:
+		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The API server of the control plane is starting")
 	case len(m.SameNodename) > 0:
 		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable, guard.NodeUnknown(m))
 	case isWorkerAwaitingImage(m):
