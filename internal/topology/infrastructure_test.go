@@ -334,7 +334,7 @@ func (c *core) tellInfrastructure(o *unstructured.Unstructured, key, value strin
 	case "held":
 		meta.AddAnnotations(o, map[string]string{v1alpha1.AnnotationHoldPrefix + "test": "held"})
 	case "out":
-		put(o, true, "spec", "forProvider", "outOfService")
+		put(o, value != "no", "spec", "forProvider", "outOfService")
 	case "policy":
 		put(o, []any{value}, "spec", "managementPolicies")
 	case "member":

@@ -57,6 +57,8 @@ func (p *planning) isRecovering(m *Instance) bool {
 // trackRepair records whether the repair of a machine is stopped, and when it was resumed.
 func (p *planning) trackRepair(m *Instance) {
 	switch {
+	case m.isOutOfService(): // The machine needs time to boot when it returns.
+		m.Next.RepairStopped = m.Machine.isNodeDown()
 	case !m.isDown():
 	case m.repairStop != "" || !m.IsUsable():
 		m.Next.RepairStopped = true

@@ -1,15 +1,22 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 )
 
 // replaceOutdated adds one VM to the first group with an outdated machine. Once that VM is ready, scaleDown removes the outdated machine.
+// An outdated control plane could not leave etcd while another one is out of service, so the workers then go first.
 func (p *planning) replaceOutdated() {
+	skipped := ""
 	for _, g := range p.usableGroups() {
 		if p.out.Replacing != "" || !slices.ContainsFunc(p.wanted(g), func(m *Instance) bool { return m.Outdated }) {
+			continue
+		}
+		if i := slices.IndexFunc(p.wanted(g), (*Instance).isOutOfService); i >= 0 && g.Role == ControlPlane {
+			skipped = fmt.Sprintf("the control plane is not replaced while %s is out of service", p.wanted(g)[i].Name)
 			continue
 		}
 		if p.out.Replacing = p.replacementWait(g); p.out.Replacing != "" {
@@ -20,6 +27,7 @@ func (p *planning) replaceOutdated() {
 		}
 		return
 	}
+	p.out.Replacing = cmp.Or(p.out.Replacing, skipped)
 }
 
 // assignPredecessors compares each new machine of a group with an outdated one, so that a template that breaks an agent replaces nothing.
