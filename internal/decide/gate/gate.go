@@ -16,8 +16,10 @@ type Work uint
 const (
 	// Change is the start of a configuration change or an upgrade on a machine.
 	Change Work = 1 << iota
-	// ChangeInService is a Change of a machine whose Node has taken workloads, unless a CA rotation needs it at once.
+	// ChangeInService is a Change of a machine whose Node has taken workloads.
 	ChangeInService
+	// Deferrable is a ChangeInService that no CA rotation needs at once.
+	Deferrable
 	// VersionChange is a Change that moves the machine to the desired versions, and TalosUpgrade is one that installs Talos.
 	VersionChange
 	TalosUpgrade
@@ -78,14 +80,14 @@ var gates = []gate{
 		message: "%[2]s may be paused, and the provider has no permission to read it. Create the objects in topology-reader.yaml of the release",
 	},
 	{
-		stops:  ChangeInService,
+		stops:  Deferrable,
 		reason: reasons.OutsideWindow,
 		cause:  func(p state) string { return p.WindowClosed },
 		message: "Changes start only within spec.forProvider.rollout.windows of TalosCluster %[1]s. %[2]s. " +
 			"Resumes automatically when a window opens",
 	},
 	{
-		stops:  ChangeInService,
+		stops:  Deferrable,
 		reason: reasons.CheckUnmet,
 		cause:  func(p state) string { return p.UnmetCheck },
 		message: "Changes start only when spec.forProvider.rollout.checks of TalosCluster %[1]s pass: %[2]s. " +

@@ -103,8 +103,11 @@ func (r *candidate) isUnused() bool {
 // machine fails to start.
 func (r *candidate) awaitGates() step.Decision {
 	var w gate.Work
-	if !r.isUnused() && !r.change.CutsOffPods {
+	if !r.isUnused() {
 		w |= gate.ChangeInService
+	}
+	if !r.isUnused() && !r.change.CutsOffPods {
+		w |= gate.Deferrable
 	}
 	if !r.change.PrecedesUpgrade {
 		w |= gate.VersionChange
