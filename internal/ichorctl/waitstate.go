@@ -88,11 +88,10 @@ func describeState(c view.Cluster) view.Link {
 func (f *waiter) checkBlocked(c view.Cluster) error {
 	i := slices.IndexFunc(c.Problems, func(p view.Problem) bool {
 		isLasting := p.State == v1alpha1.StateDegraded && f.Clock.Since(*p.Since) > degradedLimit
-		return isLasting || (p.State == v1alpha1.StateBlocked && p.Reason != reasons.WaitingForCNI)
+		needsUser := isLasting || (p.State == v1alpha1.StateBlocked && p.Reason != reasons.WaitingForCNI)
+		return needsUser && (len(c.Waits) == 0 || f.dependsOn(p))
 	})
-	_, isCluster := f.object.(*v1alpha1.TalosCluster)
-	mayResume := len(c.Waits) > 0 && (!isCluster || f.until != done) // Only the whole cluster needs every problem to be solved.
-	if f.blockedPolls++; i < 0 || mayResume || c.Activity != "" || c.State == v1alpha1.StateUnknown {
+	if f.blockedPolls++; i < 0 || c.Activity != "" || c.State == v1alpha1.StateUnknown {
 		f.blockedPolls = 0
 	}
 	if f.blockedPolls < minBlockedPolls {
@@ -100,6 +99,15 @@ func (f *waiter) checkBlocked(c view.Cluster) error {
 	}
 	p := c.Problems[i]
 	return fmt.Errorf("%s is not %s, and needs your action. %s: %s: %s", f.name, f.until, problemSubject(c, p), p.Reason, p.Message)
+}
+
+// dependsOn reports whether a problem keeps the goal from being reached, even after all waits of the cluster have ended.
+func (f *waiter) dependsOn(p view.Problem) bool {
+	if _, isCluster := f.object.(*v1alpha1.TalosCluster); isCluster {
+		isOfMember := strings.HasPrefix(p.Object, v1alpha1.TalosMachineKind+"/") && p.Reason != reasons.AwaitingApproval
+		return f.until == done || (f.until == rolledOut && isOfMember)
+	}
+	return p.Object == view.Summarize(f.object, f.Clock.Now()).Object
 }
 
 // unobservedWork describes work that the status of the object does not show yet, or returns an empty string.

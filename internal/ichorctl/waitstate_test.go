@@ -42,11 +42,16 @@ status:
 		"Window":            {done, "", `ConfigApplied, status: "False", reason: OutsideWindow`, 1, "Waiting: machine/w-1: OutsideWindow"},
 		"NoCNI":             {done, "", `Ready, status: "False", reason: WaitingForCNI`, 1, "Blocked: machine/w-1: WaitingForCNI: Do this"},
 		"Blocked":           {done, "", `ConfigApplied, status: "False", reason: Reverted`, 1, "failed: cluster/prod is not done, and needs"},
+		"BlockedBesideWait": {rolledOut, "", `ConfigApplied, status: "False", reason: Reverted`, 1, "failed: cluster/prod is not rolled"},
 		"StoppedProvider":   {done, "system/missing", inSync, 1, "Unknown: cluster/prod: ProviderSilent"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			kube, out := kit.FakeManagement(t, interceptor.Funcs{}), &strings.Builder{}
 			create(t, kube, fmt.Sprintf(objects, tc.heartbeat, tc.version, tc.condition))
+			if name == "BlockedBesideWait" {
+				second := strings.ReplaceAll(objects[strings.LastIndex(objects, "apiVersion"):], "w-1", "w-2")
+				create(t, kube, fmt.Sprintf(second, tc.version, `ConfigApplied, status: "False", reason: OutsideWindow`))
+			}
 			c := &v1alpha1.TalosCluster{}
 			c.Namespace, c.Name = "metal", "prod"
 			w := &waiter{Call: &Call{Out: out, Clock: kit.FakeClock(), kube: kube}, object: c, name: displayName(c), uid: "prod", until: tc.until}
