@@ -31,9 +31,9 @@ const (
 	// provider writes it. Without it, the removal of a key can take one more reboot.
 	AnnotationVolumeKeys = Group + "/volume-keys"
 
-	// AnnotationFailedChange on a TalosCluster records a change after which a machine was removed without ever passing its health checks, as
-	// a FailedChange in JSON. The provider writes it. The change is not applied to other machines until you set AnnotationRetry on the
-	// TalosCluster to a new value.
+	// AnnotationFailedChange on a TalosCluster records a change after which a machine was removed or taken out of service without passing
+	// its health checks, as a FailedChange in JSON. The provider writes it. The change is not applied to other machines until you set
+	// AnnotationRetry on the TalosCluster to a new value.
 	AnnotationFailedChange = Group + "/failed-change"
 
 	// AnnotationRemovedMachines on a TalosCluster lists the UIDs of the last TalosMachines from a class whose removal was completed,

@@ -289,6 +289,9 @@ type OperationTurn struct {
 	// ready pod on the Node, and `api-port` if its API server accepted direct connections. `*` means that they were unknown, so all count.
 	// +optional
 	WorkedBefore string `json:"workedBefore,omitempty"`
+	// OutOfService is true if the machine was out of service when the operation started on it.
+	// +optional
+	OutOfService bool `json:"outOfService,omitempty"`
 	// Acknowledged is true once the machine has accepted the call of a shutdown, a reset or a rollback.
 	// +optional
 	Acknowledged bool `json:"acknowledged,omitempty"`

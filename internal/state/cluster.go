@@ -34,7 +34,7 @@ func (c Cluster) findings(now time.Time) []Finding {
 	}
 	operated, planes := Operated(c.Operations), controlPlanes{}
 	hasCNI := slices.ContainsFunc(c.Machines, func(m *v1alpha1.TalosMachine) bool {
-		return m.GetCondition(xpv2.TypeReady).Status == corev1.ConditionTrue
+		return m.GetCondition(xpv2.TypeReady).Status == corev1.ConditionTrue && len(m.Status.AtProvider.Addresses) > 0 // It has a Node.
 	})
 	for _, m := range c.Machines {
 		f := OfMachine(m, operated[m.GetName()], now)

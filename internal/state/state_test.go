@@ -42,6 +42,8 @@ func (c *Cluster) set(m *v1alpha1.TalosMachine, status *xpv2.ConditionedStatus, 
 	switch key, value, _ := strings.Cut(word, "="); key {
 	case "out":
 		m.Spec.ForProvider.OutOfService = true
+	case "node":
+		m.Status.AtProvider.Addresses = []string{"192.0.2.1"}
 	case "edited":
 		m.Generation = 2
 	case "budget":
@@ -94,20 +96,21 @@ func TestSummarize(t *testing.T) {
 		"OnlyVoterReboots": {
 			"prod Ready=QuorumLost; w-1 Ready=Unavailable; cp-1" + rebooting, "Changing Updating cp-1", 5 * time.Minute, "Changing Updating cp-1",
 		},
-		"OutOfService":    {degraded + "cp-1 out InService=OutOfService" + off, "Healthy", time.Hour, "Healthy"},
-		"NoCNI":           {"w-1 Ready=WaitingForCNI", "Waiting, WaitingForCNI", delayedPatience, "Blocked, WaitingForCNI"},
-		"BrokenCNI":       {"w-1 Ready+=Available; w-2 Ready=WaitingForCNI", "Waiting, Unavailable", startPatience, "Degraded, Unavailable"},
-		"NotDrainedYet":   {"w-1 out Synced=ReconcileError", "Waiting, ReconcileError", 0, ""},
-		"Window":          {"w-1 ConfigApplied=OutsideWindow; w-2 ConfigApplied=WaitingForTurn", "Waiting, OutsideWindow", 99 * time.Hour, "Waiting, OutsideWindow"},
-		"Pause":           {"w-1 ConfigApplied=RolloutPaused", "Blocked, RolloutPaused", 0, ""},
-		"BudgetRecovers":  {"w-1 ConfigApplied=DrainBlocked budget", "Waiting, DrainBlocked", drainPatience, "Blocked, DrainBlocked"},
-		"BudgetTooTight":  {"w-1 ConfigApplied=DrainBlocked budget=permanent", "Blocked, DrainBlocked", 0, ""},
-		"RefusedRemoval":  {"cp-1 Removal=QuorumWouldBreak", "Waiting, QuorumWouldBreak", delayedPatience, "Blocked, QuorumWouldBreak"},
-		"RemovalAfterAdd": {"cp-1 Removal=BelowDeclaredCount; cp-4 Ready=Booting", "Changing Starting cp-4", 9 * time.Minute, "Changing Starting cp-4"},
-		"Deadlock":        {"w-1 ConfigApplied=WaitingForTurn; w-2 ConfigApplied=WaitingForLock", "Changing", queueLimit, "Blocked, Stalled"},
-		"StepHangs":       {"w-1 ConfigApplied=Upgrading", "Changing Upgrading w-1", stallLimit, "Blocked, Stalled"},
-		"UnknownReason":   {"w-1 ConfigApplied=FromANewerRelease", "Blocked, FromANewerRelease", 0, ""},
-		"WorstFirst":      {"w-1 ConfigApplied=Reverted; w-2" + off, "Degraded, Unreachable, Reverted", 0, ""},
+		"OutOfService":     {degraded + "cp-1 out InService=OutOfService" + off, "Healthy", time.Hour, "Healthy"},
+		"NoCNI":            {"w-1 Ready=WaitingForCNI", "Waiting, WaitingForCNI", delayedPatience, "Blocked, WaitingForCNI"},
+		"ReadyWithoutNode": {"cp-1 Ready+=Available; w-1 Ready=WaitingForCNI", "Waiting, WaitingForCNI", 0, ""},
+		"BrokenCNI":        {"w-1 node Ready+=Available; w-2 Ready=WaitingForCNI", "Waiting, Unavailable", startPatience, "Degraded, Unavailable"},
+		"NotDrainedYet":    {"w-1 out Synced=ReconcileError", "Waiting, ReconcileError", 0, ""},
+		"Window":           {"w-1 ConfigApplied=OutsideWindow; w-2 ConfigApplied=WaitingForTurn", "Waiting, OutsideWindow", 99 * time.Hour, "Waiting, OutsideWindow"},
+		"Pause":            {"w-1 ConfigApplied=RolloutPaused", "Blocked, RolloutPaused", 0, ""},
+		"BudgetRecovers":   {"w-1 ConfigApplied=DrainBlocked budget", "Waiting, DrainBlocked", drainPatience, "Blocked, DrainBlocked"},
+		"BudgetTooTight":   {"w-1 ConfigApplied=DrainBlocked budget=permanent", "Blocked, DrainBlocked", 0, ""},
+		"RefusedRemoval":   {"cp-1 Removal=QuorumWouldBreak", "Waiting, QuorumWouldBreak", delayedPatience, "Blocked, QuorumWouldBreak"},
+		"RemovalAfterAdd":  {"cp-1 Removal=BelowDeclaredCount; cp-4 Ready=Booting", "Changing Starting cp-4", 9 * time.Minute, "Changing Starting cp-4"},
+		"Deadlock":         {"w-1 ConfigApplied=WaitingForTurn; w-2 ConfigApplied=WaitingForLock", "Changing", queueLimit, "Blocked, Stalled"},
+		"StepHangs":        {"w-1 ConfigApplied=Upgrading", "Changing Upgrading w-1", stallLimit, "Blocked, Stalled"},
+		"UnknownReason":    {"w-1 ConfigApplied=FromANewerRelease", "Blocked, FromANewerRelease", 0, ""},
+		"WorstFirst":       {"w-1 ConfigApplied=Reverted; w-2" + off, "Degraded, Unreachable, Reverted", 0, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := parse(tc.objects)

@@ -44,7 +44,7 @@ func (o *objects) readFailedChanges() error {
 		return err
 	}
 	for _, m := range o.declared {
-		if !m.IsLeaving() && !m.Spec.ForProvider.OutOfService {
+		if !m.IsLeaving() && !isTakenOut(m) {
 			continue
 		}
 		if err := add(UnrecordedFailure(o.cluster, m)); err != nil {
@@ -52,4 +52,9 @@ func (o *objects) readFailedChanges() error {
 		}
 	}
 	return add(o.cluster.FailedChange())
+}
+
+// isTakenOut reports whether a machine is out of service, and its controller can record a failed change on the TalosCluster.
+func isTakenOut(m *v1alpha1.TalosMachine) bool {
+	return m.Spec.ForProvider.OutOfService && !restrictionsOf(m).Paused
 }

@@ -107,7 +107,7 @@ func addLastChange(f *facts.Config, m *v1alpha1.TalosMachine, record v1alpha1.Ch
 	case phase.Postponed:
 		f.Postponed = record.At.Time
 	default:
-		f.Unverified = record.Phase().IsRunning() && !m.Spec.ForProvider.OutOfService // The TalosCluster records that failure.
+		f.Unverified = record.Phase().IsRunning() && !isTakenOut(m) // The TalosCluster records that failure.
 	}
 	if f.Unverified || f.Reverted || f.Failed != "" {
 		f.Description, f.Talos = record.With(), record.TalosVersion()

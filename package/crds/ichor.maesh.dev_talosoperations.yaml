@@ -579,6 +579,10 @@ spec:
                         NodeBefore is the state of the machine's Node before the operation: Ready, NotReady or Unreachable. The operation waits until the
                         Node is at least in that state again. If it is empty, the Node must be Ready.
                       type: string
+                    outOfService:
+                      description: OutOfService is true if the machine was out of
+                        service when the operation started on it.
+                      type: boolean
                     talos:
                       description: Talos is the Talos version that the machine ran
                         when the operation started on it.

@@ -50,8 +50,12 @@ func (h etcdHealth) after(previous v1alpha1.EtcdObservation, f facts.Cluster) et
 	}
 	h.unconfirmedSince = cmp.Or(previous.UnconfirmedSince, new(metav1.NewTime(f.TakenAt).Rfc3339Copy()))
 	isExplained := (lacksAlarms && h.healthy == h.voters) || isMemberLeaving(f)
-	h.isBriefGap = isExplained && f.TakenAt.Sub(h.unconfirmedSince.Time) < maxGap
+	h.isBriefGap = isExplained && !h.hasLongGap(f)
 	return h
+}
+
+func (h etcdHealth) hasLongGap(f facts.Cluster) bool {
+	return h.unconfirmedSince != nil && f.TakenAt.Sub(h.unconfirmedSince.Time) >= maxGap
 }
 
 // isMemberLeaving reports whether the provider is removing an etcd member, and all other control planes respond.

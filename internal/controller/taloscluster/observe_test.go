@@ -328,7 +328,11 @@ func TestConditionsDuringGapInEtcdReports(t *testing.T) {
 		facts        facts.Cluster
 		first, later string
 	}{
-		"UnknownAlarms":      {controlPlanes(3, slowAlarms), up, "Unknown EtcdUnknown, False " + reasons.EtcdDegraded},
+		"UnknownAlarms": {controlPlanes(3, slowAlarms), up, "Unknown EtcdUnknown, False " + reasons.EtcdDegraded},
+		"UnknownAlarmsInReboot": {
+			controlPlanes(3, slowAlarms, silent(2)),
+			"True Available, False " + reasons.EtcdDegraded, "Unknown EtcdUnknown, False " + reasons.EtcdDegraded,
+		},
 		"ElectionAfterLeave": {controlPlanes(3, leaving, leaderless), up, lost},
 		"FailureDuringLeave": {controlPlanes(3, leaving, silent(1), leaderless), lost, lost},
 		"LostQuorum":         {controlPlanes(3, leaderless), lost, lost},

@@ -142,7 +142,7 @@ func readyCondition(f facts.Cluster, h etcdHealth) xpv2.Condition {
 		return no(reasons.Bootstrapping, "etcd is up, and the Kubernetes API is starting")
 	case !isAPIReachable(f):
 		return no(reasons.APIUnavailable, "The Kubernetes API of the cluster is unreachable"+apiErrorDetail(f))
-	case h.unconfirmedSince != nil:
+	case h.hasLongGap(f):
 		return conditions.New(xpv2.TypeReady, corev1.ConditionUnknown, reasons.EtcdUnknown, "The etcd alarms cannot be read, so etcd may "+
 			"reject writes")
 	}

@@ -26,12 +26,13 @@ func (e *external) observeOutOfService(ctx context.Context, mg *v1alpha1.TalosMa
 	f, _ := e.cache.ForMachine(ctx, clusterOf(mg), idOf(mg), e.idleMaxAge) // Without facts, the workflow reports the cause.
 	m, _ := f.Machine(idOf(mg))
 	e.cache.RefreshNode(clusterOf(mg), &m, mg)
+	node, _ := m.Node.Get()
 	switch o.absent = false; {
 	case o.locked && o.phase == phaseConfigured && o.drift.Config.Last.Phase == phase.Tried:
 		markService(mg, reasons.LeavingService, "The Node is drained when its configuration change has finished")
 		return nil
-	case !o.locked && !m.Node.IsKnown() && mg.GetCondition(v1alpha1.TypeInService).Reason == reasons.OutOfService:
-		o.action = noAction // An outage of the Kubernetes API does not undo the drain.
+	case !o.locked && !node.Exists && mg.GetCondition(v1alpha1.TypeInService).Reason == reasons.OutOfService:
+		o.action = noAction // An outage of the Kubernetes API does not undo the drain, and neither does a deleted Node.
 	case o.locked || !service.IsOut(m):
 		o.action = actionTakeOut
 		markService(mg, reasons.LeavingService, "The machine must stay on until its Node is drained")

@@ -174,8 +174,9 @@ func (p *reconcileState) loadTargets(ctx context.Context, f facts.Cluster) (stal
 				NodeBefore: facts.Readiness(t.NodeBefore),
 				Done:       t.Ended != nil,
 
-				WorkedBefore: facts.Names(t.WorkedBefore),
-				Acknowledged: t.Acknowledged,
+				WorkedBefore:    facts.Names(t.WorkedBefore),
+				Acknowledged:    t.Acknowledged,
+				WasOutOfService: t.OutOfService,
 			}
 		}
 	}
@@ -292,7 +293,7 @@ func (p *reconcileState) recordMachineStart(ctx context.Context, m facts.Machine
 	p.record.RollbackTo = p.request.RollbackTo
 	p.record.Turns = append(p.record.Turns, v1alpha1.OperationTurn{
 		Machine: m.Name, BootID: boot, Talos: talos, NodeBefore: string(m.Readiness()), Began: metav1.NewTime(p.clock.Now()),
-		WorkedBefore: string(m.WorkingParts()),
+		WorkedBefore: string(m.WorkingParts()), OutOfService: m.OutOfService,
 	})
 	return p.write(ctx, func() { meta.AddFinalizer(p.op, v1alpha1.FinalizerOperation) })
 }

@@ -73,8 +73,8 @@ func isRemoved(f facts.Cluster, m facts.Machine) bool {
 // leavesService reports whether a machine in progress needs the lock to be taken out of service. It may never recover, but a shutdown
 // finishes without that.
 func leavesService(m facts.Machine, o Operation) bool {
-	node, _ := m.Node.Get()
-	return m.OutOfService && node.Exists && node.Service == facts.InService && o.Turns[m.ID].BootID != "" && o.Down != step.Shutdown
+	turn := o.Turns[m.ID]
+	return m.OutOfService && turn.BootID != "" && !turn.WasOutOfService && o.Down != step.Shutdown
 }
 
 // isAbandoned reports whether an operation that is ending no longer waits for a machine that has not recovered.

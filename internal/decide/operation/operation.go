@@ -47,6 +47,8 @@ type MachineProgress struct {
 	NodeBefore facts.Readiness
 	// WorkedBefore holds the working parts of the machine at that time.
 	WorkedBefore facts.Names
+	// WasOutOfService is true if the machine was out of service at that time.
+	WasOutOfService bool
 	// Acknowledged is true once the machine has accepted the call of Down.
 	Acknowledged bool
 	// Done is true once the operation has finished with the machine.

@@ -43,7 +43,7 @@ func talosVersion(m facts.Machine, node facts.Node) string {
 	case responded && live.Mode == facts.Configured:
 		version, _ := live.TalosVersion.Get()
 		return cmp.Or(version, m.LastVersion)
-	case !responded && (node.Exists || (!m.Node.IsKnown() && m.Approved && !m.Removed && !m.Untouched)):
+	case !responded && (node.Exists || ((!m.Node.IsKnown() || m.OutOfService) && m.Approved && !m.Removed && !m.Untouched)):
 		return m.LastVersion
 	}
 	return ""

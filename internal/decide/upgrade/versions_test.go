@@ -44,7 +44,7 @@ func TestVersionRules(t *testing.T) {
 		{Declared: facts.Declared{Approved: true}, Recorded: facts.Recorded{LastVersion: older}},
 		{Recorded: facts.Recorded{LastVersion: newer}},
 	}
-	out := []facts.Machine{{Declared: facts.Declared{Approved: true, OutOfService: true}}}
+	out := []facts.Machine{{Declared: facts.Declared{Approved: true, OutOfService: true}, Recorded: facts.Recorded{LastVersion: older}}}
 	for name, tc := range map[string]struct{ got, want string }{
 		"KubeletsStart":           {NextKubelets(mixed, ""), oldKube},
 		"KubeletsWaitForAll":      {NextKubelets(mixed, oldKube), ""},
@@ -61,7 +61,7 @@ func TestVersionRules(t *testing.T) {
 		"MediumTooOld":            {fmt.Sprint(CheckMedium(older, []string{newKube})), "cannot use Kubernetes " + newKube},
 		"MediumFits":              {fmt.Sprint(CheckMedium(current, []string{oldKube})), "<nil>"},
 		"LastVersionOfMembers":    {fmt.Sprint(Observed(unreachable, []string{oldKube})), "[" + older + "] []"},
-		"OutOfServiceWithoutNode": {fmt.Sprint(Observed(out, []string{oldKube, newKube})), "[] [" + oldKube + "]"},
+		"OutOfServiceWithoutNode": {fmt.Sprint(Observed(out, []string{oldKube, newKube})), "[" + older + "] [" + oldKube + "]"},
 		"ClusterIsAhead":          {ClusterNotice(mixed, Versions{older, oldKube}), "talos: " + current + " and kubernetes: " + newKube},
 		"ExcludedMachineIsAhead":  {ClusterNotice(frozen, Versions{current, oldKube}), ""},
 		"TalosIsAhead":            {running(newer).Notice(), "Set talos: " + newer},
