@@ -289,7 +289,7 @@ func TestRenderRemoval(t *testing.T) {
 func TestValidateExamples(t *testing.T) {
 	b := newBench(t)
 	const image = "crossplane.example.org/crossplane/crossplane"
-	version := "v2.4.0"
+	version := "v2.4.3"
 	cache := t.TempDir()
 	b.coreSchemas(filepath.Join(cache, image+"@"+version, "package.yaml"))
 	configuration := filepath.Join(root, "package", "configuration")

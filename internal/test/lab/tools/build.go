@@ -165,6 +165,10 @@ func quickBuildSettings() (flags, env []string) {
 	return []string{"-gcflags=all=-l -dwarf=false -c=1", "-gcflags=std="}, []string{"GOGC=400", "GOMEMLIMIT=2GiB"}
 }
 
+// goEnv overrides the settings of the caller. A workspace or a vendor mode would undo the pins, and cgo would tie the binary to this
+// machine. The module of a tool may require a later patch version of Go, which the go command then downloads and verifies.
+var goEnv = []string{"CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=-mod=readonly -buildvcs=false", "GOTOOLCHAIN=auto"}
+
 // compile a tool into a file, and return what the Go command says.
 func (b builder) compile(ctx context.Context, t Tool, flags []string, into string) ([]byte, error) {
 	var quickFlags, quickEnv []string
@@ -180,8 +184,7 @@ func (b builder) compile(ctx context.Context, t Tool, flags []string, into strin
 	// An interrupted Go command stops its compilers; a killed one leaves them running.
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = interruptGrace
-	// A workspace or a vendor mode of the caller would undo the pins, and cgo would tie the binary to this machine.
-	cmd.Env = slices.Concat(quickEnv, os.Environ(), []string{"CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=-mod=readonly -buildvcs=false"})
+	cmd.Env = slices.Concat(quickEnv, os.Environ(), goEnv)
 	// The kernel ends the child with the thread that started it, so that has to last as long.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

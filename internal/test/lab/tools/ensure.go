@@ -83,7 +83,7 @@ func ModuleDir(ctx context.Context, t Tool) (string, error) {
 	}
 	cmd := exec.CommandContext(ctx, "go", "mod", "download", "-json", t.Module)
 	cmd.Dir = filepath.Join(root, t.Dir)
-	cmd.Env = append(os.Environ(), "GOWORK=off", "GOFLAGS=-mod=readonly")
+	cmd.Env = append(os.Environ(), goEnv...)
 	output, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("cannot find the source of %s: %w", t.Name, err)
