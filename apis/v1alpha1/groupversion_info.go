@@ -6,8 +6,9 @@
 package v1alpha1
 
 import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"sigs.k8s.io/controller-runtime/pkg/scheme"
 )
 
 // API group and version of all kinds in this package.
@@ -16,13 +17,21 @@ const (
 	Version = "v1alpha1"
 )
 
-var (
-	// SchemeGroupVersion is the API group and version of all kinds in this package.
-	SchemeGroupVersion = schema.GroupVersion{Group: Group, Version: Version}
+// SchemeGroupVersion is the API group and version of all kinds in this package.
+var SchemeGroupVersion = schema.GroupVersion{Group: Group, Version: Version}
 
-	// SchemeBuilder registers the kinds of this package.
-	SchemeBuilder = &scheme.Builder{GroupVersion: SchemeGroupVersion}
-
-	// AddToScheme adds the kinds of this package to a scheme.
-	AddToScheme = SchemeBuilder.AddToScheme
-)
+// AddToScheme adds the kinds of this package to a scheme.
+func AddToScheme(s *runtime.Scheme) error {
+	s.AddKnownTypes(SchemeGroupVersion,
+		&ProviderConfig{}, &ProviderConfigList{},
+		&ClusterProviderConfig{}, &ClusterProviderConfigList{},
+		&ProviderConfigUsage{}, &ProviderConfigUsageList{},
+		&TalosCluster{}, &TalosClusterList{},
+		&TalosInventory{}, &TalosInventoryList{},
+		&TalosMachine{}, &TalosMachineList{},
+		&TalosMachineClass{}, &TalosMachineClassList{},
+		&TalosOperation{}, &TalosOperationList{},
+	)
+	metav1.AddToGroupVersion(s, SchemeGroupVersion)
+	return nil
+}

@@ -156,7 +156,7 @@ func TestResolveReferences(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			s := runtime.NewScheme()
-			if err := SchemeBuilder.AddToScheme(s); err != nil {
+			if err := AddToScheme(s); err != nil {
 				t.Fatal(err)
 			}
 			c := fake.NewClientBuilder().WithScheme(s).WithObjects(tc.clusters...).Build()
@@ -173,7 +173,7 @@ func TestResolveReferences(t *testing.T) {
 
 func TestResolveReferencesMatchesController(t *testing.T) {
 	s := runtime.NewScheme()
-	if err := SchemeBuilder.AddToScheme(s); err != nil {
+	if err := AddToScheme(s); err != nil {
 		t.Fatal(err)
 	}
 	owned := func(name, by string) *TalosCluster {

@@ -217,11 +217,3 @@ var (
 	ProviderConfigUsageListKind           = reflect.TypeFor[ProviderConfigUsageList]().Name()
 	ProviderConfigUsageListGVK            = SchemeGroupVersion.WithKind(ProviderConfigUsageListKind)
 )
-
-func init() {
-	SchemeBuilder.Register(
-		&ProviderConfig{}, &ProviderConfigList{},
-		&ClusterProviderConfig{}, &ClusterProviderConfigList{},
-		&ProviderConfigUsage{}, &ProviderConfigUsageList{},
-	)
-}

@@ -412,7 +412,3 @@ var (
 	TalosClusterGroupKind        = schema.GroupKind{Group: Group, Kind: TalosClusterKind}
 	TalosClusterGroupVersionKind = SchemeGroupVersion.WithKind(TalosClusterKind)
 )
-
-func init() {
-	SchemeBuilder.Register(&TalosCluster{}, &TalosClusterList{})
-}

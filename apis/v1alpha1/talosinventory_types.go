@@ -213,5 +213,3 @@ var (
 	TalosInventoryKind             = reflect.TypeFor[TalosInventory]().Name()
 	TalosInventoryGroupVersionKind = SchemeGroupVersion.WithKind(TalosInventoryKind)
 )
-
-func init() { SchemeBuilder.Register(&TalosInventory{}, &TalosInventoryList{}) }

@@ -354,7 +354,3 @@ func (m *TalosMachine) IsVoteless() bool {
 	e := m.Status.AtProvider.Etcd
 	return e != nil && (e.State == EtcdAbsent || e.State == EtcdRemoved || e.State == EtcdLearner)
 }
-
-func init() {
-	SchemeBuilder.Register(&TalosMachine{}, &TalosMachineList{})
-}

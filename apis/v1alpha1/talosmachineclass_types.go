@@ -290,7 +290,3 @@ var (
 	TalosMachineClassKind             = reflect.TypeFor[TalosMachineClass]().Name()
 	TalosMachineClassGroupVersionKind = SchemeGroupVersion.WithKind(TalosMachineClassKind)
 )
-
-func init() {
-	SchemeBuilder.Register(&TalosMachineClass{}, &TalosMachineClassList{})
-}

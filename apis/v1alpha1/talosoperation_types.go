@@ -374,5 +374,3 @@ var (
 	TalosOperationKind             = reflect.TypeFor[TalosOperation]().Name()
 	TalosOperationGroupVersionKind = SchemeGroupVersion.WithKind(TalosOperationKind)
 )
-
-func init() { SchemeBuilder.Register(&TalosOperation{}, &TalosOperationList{}) }

@@ -31,7 +31,7 @@ func stored(t *testing.T, c client.Client) *v1alpha1.TalosMachine {
 func newRecorded(t *testing.T) (*Actor, client.Client) {
 	t.Helper()
 	s := runtime.NewScheme()
-	if err := v1alpha1.SchemeBuilder.AddToScheme(s); err != nil {
+	if err := v1alpha1.AddToScheme(s); err != nil {
 		t.Fatal(err)
 	}
 	c := fake.NewClientBuilder().WithScheme(s).WithStatusSubresource(&v1alpha1.TalosMachine{}).WithObjects(&v1alpha1.TalosMachine{

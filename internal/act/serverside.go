@@ -222,7 +222,7 @@ func keepEditedData(want, live *unstructured.Unstructured) (kept []string) {
 	for _, f := range live.GetManagedFields() {
 		var fields map[string]map[string]any
 		isTalos := f.Manager == talosManager || f.Manager == "talosctl" // Older versions of talosctl upgrade-k8s name no manager.
-		if isTalos || f.FieldsV1 == nil || json.Unmarshal(f.FieldsV1.Raw, &fields) != nil {
+		if isTalos || f.FieldsV1 == nil || json.Unmarshal(f.FieldsV1.GetRawBytes(), &fields) != nil {
 			continue
 		}
 		for key, value := range wanted {

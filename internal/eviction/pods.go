@@ -105,7 +105,7 @@ func isScheduledDespiteCordon(p *corev1.Pod, cordonedAt time.Time) bool {
 func bypassesScheduler(p *corev1.Pod) bool {
 	return slices.ContainsFunc(p.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
 		var fields map[string]map[string]any
-		return e.FieldsV1 != nil && json.Unmarshal(e.FieldsV1.Raw, &fields) == nil && fields["f:spec"]["f:nodeName"] != nil
+		return e.FieldsV1 != nil && json.Unmarshal(e.FieldsV1.GetRawBytes(), &fields) == nil && fields["f:spec"]["f:nodeName"] != nil
 	})
 }
 

@@ -182,7 +182,7 @@ func (d *document) isAppliedBy(manager string, m approval.Machine, field string)
 			continue
 		}
 		var fields map[string]any
-		err := json.Unmarshal(entry.FieldsV1.Raw, &fields)
+		err := json.Unmarshal(entry.FieldsV1.GetRawBytes(), &fields)
 		if _, found, _ := unstructured.NestedMap(fields, d.fieldPath(m, field)...); found && err == nil {
 			return true
 		}

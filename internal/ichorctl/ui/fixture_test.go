@@ -78,7 +78,7 @@ func story(t *testing.T, name string, changes ...func(*view.Objects)) view.Fleet
 		t.Fatalf("story %q has no objects", name)
 	}
 	scheme := runtime.NewScheme()
-	if err := v1alpha1.SchemeBuilder.AddToScheme(scheme); err != nil {
+	if err := v1alpha1.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
 	objects := view.Objects{}

@@ -30,7 +30,7 @@ func TestDrainIgnoresReturningPod(t *testing.T) {
 	for name, ignoreCordon := range map[string]func(*corev1.Pod){
 		"Toleration": func(p *corev1.Pod) { p.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}} },
 		"NodeName": func(p *corev1.Pod) {
-			p.ManagedFields = []metav1.ManagedFieldsEntry{{FieldsV1: &metav1.FieldsV1{Raw: []byte(`{"f:spec":{"f:nodeName":{}}}`)}}}
+			p.ManagedFields = []metav1.ManagedFieldsEntry{{FieldsV1: metav1.NewFieldsV1(`{"f:spec":{"f:nodeName":{}}}`)}}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -154,7 +154,7 @@ func (w *world) apply(name string, s *structpb.Struct) {
 		m.SetManagedFields(nil)
 		if want.Spec.ForProvider.Approved {
 			m.SetManagedFields([]metav1.ManagedFieldsEntry{{
-				Manager: asTopology, Operation: metav1.ManagedFieldsOperationApply, FieldsV1: &metav1.FieldsV1{Raw: []byte(saysApproved)},
+				Manager: asTopology, Operation: metav1.ManagedFieldsOperationApply, FieldsV1: metav1.NewFieldsV1(saysApproved),
 			}})
 		}
 		want.Spec.ForProvider.Approved = want.Spec.ForProvider.Approved || m.Spec.ForProvider.Approved // What others have set stays.

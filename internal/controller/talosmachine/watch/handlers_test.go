@@ -57,7 +57,7 @@ func fleet(t *testing.T) finder {
 func findsAmong(t *testing.T, machines ...client.Object) finder {
 	t.Helper()
 	s := runtime.NewScheme()
-	if err := v1alpha1.SchemeBuilder.AddToScheme(s); err != nil {
+	if err := v1alpha1.AddToScheme(s); err != nil {
 		t.Fatal(err)
 	}
 	c := clientfake.NewClientBuilder().WithScheme(s).WithObjects(machines...).Build()
