@@ -67,6 +67,8 @@ type classRun struct {
 	repairAfter            time.Duration
 	// reset is the reset field of the pool, or is empty.
 	reset string
+	// byAge holds the first workers of the Volumes part, the oldest first.
+	byAge []string
 	admin kubernetes.Interface
 }
 

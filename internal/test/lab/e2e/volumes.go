@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -68,7 +70,7 @@ func (c *classRun) createDatabase(ctx context.Context) error {
 	if _, err := c.admin.AppsV1().StatefulSets(namespace).Create(ctx, set, metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("cannot create a StatefulSet: %w", err)
 	}
-	return c.await(ctx, "the database is ready", c.isDatabaseReady)
+	return errors.Join(c.await(ctx, "the database is ready", c.isDatabaseReady), c.sortWorkers(ctx))
 }
 
 // isDatabaseReady also gives each worker one volume, as a static provisioner does.
@@ -93,27 +95,39 @@ func (c *classRun) isDatabaseReady(ctx context.Context) error {
 	return err
 }
 
-func workerName(n int) string { return fmt.Sprintf("%s-workers-%d", classTopology, n) }
+// sortWorkers sets byAge. The oldest VM is replaced first, and Crossplane creates the VMs in any order.
+func (c *classRun) sortWorkers(ctx context.Context) error {
+	vms, err := c.listVMs(ctx)
+	slices.SortStableFunc(vms, func(a, b unstructured.Unstructured) int {
+		return a.GetCreationTimestamp().Compare(b.GetCreationTimestamp().Time)
+	})
+	for _, o := range vms {
+		if strings.Contains(o.GetName(), "workers") {
+			c.byAge = append(c.byAge, o.GetName())
+		}
+	}
+	return err
+}
 
 // awaitBlocked waits until the topology reports the volume of a worker, and checks that the worker then keeps running untouched.
-func (c *classRun) awaitBlocked(ctx context.Context, worker int) error {
+func (c *classRun) awaitBlocked(ctx context.Context, worker string) error {
 	isBlocked := func(ctx context.Context) error {
 		t, err := c.topology(ctx, c.kind, c.name)
 		if err != nil {
 			return err
 		}
-		node, err := c.admin.CoreV1().Nodes().Get(ctx, workerName(worker), metav1.GetOptions{})
+		node, err := c.admin.CoreV1().Nodes().Get(ctx, worker, metav1.GetOptions{})
 		if err != nil || node.Spec.Unschedulable {
-			return errors.Join(err, fmt.Errorf("the Node %s is cordoned or gone", workerName(worker)))
+			return errors.Join(err, fmt.Errorf("the Node %s is cordoned or gone", worker))
 		}
 		return errors.Join(c.isDatabaseReady(ctx),
-			wants(t, topology.TypeRemoval, corev1.ConditionFalse, reasons.LocalVolumes, "disk-"+workerName(worker)))
+			wants(t, topology.TypeRemoval, corev1.ConditionFalse, reasons.LocalVolumes, "disk-"+worker))
 	}
 	// The topology first checks the other machines, which may have no volumes.
 	settled := func(ctx context.Context) error {
 		return errors.Join(isBlocked(ctx), lab.Pause(ctx, 2*poll), isBlocked(ctx))
 	}
-	return c.await(ctx, "the removal of "+workerName(worker)+" waits for consent", settled)
+	return c.await(ctx, "the removal of "+worker+" waits for consent", settled)
 }
 
 func (c *classRun) editUnderDatabase(ctx context.Context) error {
@@ -126,29 +140,29 @@ func (c *classRun) editUnderDatabase(ctx context.Context) error {
 	c.image = "second"
 	c.recordEdit()
 	warning, err := c.pipe(ctx, c.class(className, namespace, c.image), "apply", "-f", "-")
-	if err := errors.Join(err, probe.ContainsAll(warning, "replaces 3 of the VMs"), c.awaitBlocked(ctx, 1)); err != nil {
+	if err := errors.Join(err, probe.ContainsAll(warning, "replaces 3 of the VMs"), c.awaitBlocked(ctx, c.byAge[0])); err != nil {
 		return err
 	}
-	for _, command := range [][]string{{"explain", classTopology}, {"explain", workerName(1)}, {"plan", "remove", workerName(1)}} {
+	for _, command := range [][]string{{"explain", classTopology}, {"explain", c.byAge[0]}, {"plan", "remove", c.byAge[0]}} {
 		text, _ := c.run(ctx, c.lab.Root(), "", c.lab.Program("ichorctl"), command...) // A blocked plan has the exit code 3.
-		err = errors.Join(err, probe.ContainsAll(strings.Join(strings.Fields(text), " "), "disk-"+workerName(1)+" (claim default/data-db-"))
+		err = errors.Join(err, probe.ContainsAll(strings.Join(strings.Fields(text), " "), "disk-"+c.byAge[0]+" (claim default/data-db-"))
 	}
 	return err
 }
 
 func (c *classRun) deleteFirstClaim(ctx context.Context) error {
-	pv, err := c.admin.CoreV1().PersistentVolumes().Get(ctx, "disk-"+workerName(1), metav1.GetOptions{})
+	pv, err := c.admin.CoreV1().PersistentVolumes().Get(ctx, "disk-"+c.byAge[0], metav1.GetOptions{})
 	if err != nil {
 		return err
 	}
 	if err := c.admin.CoreV1().PersistentVolumeClaims(namespace).Delete(ctx, pv.Spec.ClaimRef.Name, metav1.DeleteOptions{}); err != nil {
 		return err
 	}
-	return c.awaitBlocked(ctx, 2)
+	return c.awaitBlocked(ctx, c.byAge[1])
 }
 
 func (c *classRun) nameSecondVolume(ctx context.Context) error {
-	c.reset = "{expendableVolumes: [disk-" + workerName(2) + "]}"
+	c.reset = "{expendableVolumes: [disk-" + c.byAge[1] + "]}"
 	if err := c.applyTopology(ctx, c.controlPlanes, c.workers); err != nil {
 		return err
 	}
