@@ -28,10 +28,10 @@ func (c *comparison) compareDisk(context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot compare the configuration on disk: %w", err)
 	}
-	if config.Persistent = facts.Of(machineconfig.Compare(c.desired, stored).Equal); config.Last.Phase != phase.Tried {
+	if config.Persistent = facts.Of(machineconfig.Equal(c.desired, stored)); config.Last.Phase != phase.Tried {
 		return nil
 	}
-	if *config = c.times.FindTry(*config, facts.Of(!machineconfig.Compare(c.running, stored).Equal)); config.Undo == configure.ByProvider {
+	if *config = c.times.FindTry(*config, facts.Of(!machineconfig.Equal(c.running, stored))); config.Undo == configure.ByProvider {
 		c.result.Previous = disk
 	}
 	return nil

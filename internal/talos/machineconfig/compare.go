@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/utils/lru"
+
 	"github.com/maesh/provider-ichor/internal/talos/doctree"
 	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
@@ -48,6 +50,20 @@ type Comparison struct {
 // installer image, which matters only for an installation and is updated with the next change. A configuration that requires a newer
 // Talos version is still compared, but the diff hides all of its values.
 func Compare(desired, actual *Config) Comparison { return Screen{}.Compare(desired, actual) }
+
+// equalities holds the results of Equal. A machine needs the same ones in each reconcile of a change, and a rollout changes few at a time.
+var equalities = lru.New(1024)
+
+// Equal reports whether Compare finds no difference.
+func Equal(a, b *Config) bool {
+	key := [2][sha256.Size]byte{a.digest, b.digest}
+	if isEqual, ok := equalities.Get(key); ok {
+		return isEqual == true
+	}
+	isEqual := Compare(a, b).Equal
+	equalities.Add(key, isEqual)
+	return isEqual
+}
 
 // Compare is like the function Compare, but also hides the values that are not public.
 func (s Screen) Compare(desired, actual *Config) Comparison {
