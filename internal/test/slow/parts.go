@@ -57,6 +57,7 @@ func Parts() []Part {
 		lab("demo", "TestDemo"), long(withRelease(lab("self-managed", "TestSelfManaged"))),
 		lab("soak", "TestSoak"), long(withRelease(lab("soak-topology", "TestTopologySoak"))),
 		{Name: "talosctl", Packages: []string{"./internal/test/simulator"}, Tests: []string{"TestTalosctl"}, Paths: environment},
+		{Name: "arch", Packages: []string{"./internal/test/arch"}, Tests: []string{"TestEachCheckDetectsViolations"}, Paths: environment},
 		{Name: "sign", Packages: []string{"./hack/release"}, Tests: []string{"TestSign"}, Paths: append([]string{"Makefile"}, environment...)},
 		talos("install"), talos("live-change"), talos("network-cut"), talos("reboot"), talos("rotate-ca"), talos("restore"),
 		long(talos("kubernetes-upgrade")), long(talos("talos-upgrade")), long(talos("failed-installer")), long(talos("restore-survivor")),
