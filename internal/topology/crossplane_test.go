@@ -314,13 +314,11 @@ func TestValidateExamples(t *testing.T) {
 // coreSchemas puts the CRDs of Crossplane's core where its CLI would keep them.
 func (b *bench) coreSchemas(path string) {
 	b.t.Helper()
-	cmd := exec.CommandContext(context.WithoutCancel(b.t.Context()), "go", "list", "-m", "-f", "{{.Dir}}", tools.Crossplane.Module)
-	cmd.Dir = filepath.Join(root, tools.Crossplane.Dir)
-	module, err := cmd.Output()
+	module, err := tools.ModuleDir(context.WithoutCancel(b.t.Context()), tools.Crossplane)
 	if err != nil {
-		b.t.Fatalf("cannot find the source of Crossplane: %v", err)
+		b.t.Fatal(err)
 	}
-	files, err := filepath.Glob(filepath.Join(strings.TrimSpace(string(module)), "cluster", "crds", "*.yaml"))
+	files, err := filepath.Glob(filepath.Join(module, "cluster", "crds", "*.yaml"))
 	if err != nil || len(files) == 0 {
 		b.t.Fatalf("cannot find the CRDs of Crossplane: %v", err)
 	}
