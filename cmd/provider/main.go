@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/logging"
@@ -17,7 +18,13 @@ import (
 	"github.com/maesh/provider-ichor/internal/version"
 )
 
+// gcPercent is the default of GOGC. Most of the heap holds idle connections, and the Go default would keep as much garbage again.
+const gcPercent = 40
+
 func main() {
+	if os.Getenv("GOGC") == "" {
+		debug.SetGCPercent(gcPercent)
+	}
 	// Derive the Go memory limit from the container limit, so that a large rollout does not get the provider OOM-killed. The error is
 	// ignored because the runtime defaults apply if the limit is unset or cannot be read.
 	_, _ = memlimit.Set()
@@ -44,7 +51,6 @@ func run(ctx context.Context, f *options) error {
 
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	go tuneGC(ctx)
 	p, err := newProvider(f, log, stop)
 	if err != nil {
 		return err

@@ -112,7 +112,7 @@ func shardOf(f *options) (shard.Shard, error) {
 }
 
 // restConfig returns the client configuration for the management cluster. It disables client-side rate limiting and relies on API
-// Priority and Fairness; the reconcile rate already bounds the request rate. A fixed client limit would delay the lock renewals of a
+// Priority and Fairness. A fixed client limit would delay the lock renewals of a
 // thousand clusters.
 func restConfig(f *options) (*rest.Config, error) {
 	cfg, err := ctrl.GetConfig()
@@ -123,7 +123,6 @@ func restConfig(f *options) (*rest.Config, error) {
 		return nil, err
 	}
 	cfg.QPS = -1
-	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return ratelimit.Throttled(next, clock.RealClock{}) })
 	// The API server is nearby, and compressing a list of thousands of objects takes longer than building it.
 	cfg.DisableCompression = true
 	return cfg, nil
@@ -193,7 +192,7 @@ func controllerOptions(f *options, log logging.Logger) (controller.Options, erro
 	}); err != nil {
 		return controller.Options{}, fmt.Errorf("cannot register metrics: %w", err)
 	}
-	limiter := ratelimit.New(clock.RealClock{}, f.poll, f.maxReconcileRate)
+	limiter := ratelimit.New(clock.RealClock{}, f.maxReconcileRate)
 	metrics.Overdue(limiter.Overdue)
 	features := &feature.Flags{}
 	features.Enable(feature.EnableBetaManagementPolicies)

@@ -3,6 +3,7 @@
 package providerconfig
 
 import (
+	"context"
 	"fmt"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
@@ -11,10 +12,15 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
+	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
 )
+
+// typicalUsers sets the delay between two counts of the usages of a config.
+const typicalUsers = 2000
 
 // Setup adds a controller for each of the two provider config kinds. Both kinds track usage with ProviderConfigUsages in the namespace of
 // the managed resource. A controller that watched another usage kind would count no users and allow a config in use to be deleted.
@@ -27,6 +33,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options) error {
 		{config: &v1alpha1.ProviderConfig{}, gvk: v1alpha1.ProviderConfigGroupVersionKind},
 		{config: &v1alpha1.ClusterProviderConfig{}, gvk: v1alpha1.ClusterProviderConfigGroupVersionKind},
 	}
+	users := func(context.Context, reconcile.Request) int { return typicalUsers }
 	for _, k := range kinds {
 		name := providerconfig.ControllerName(k.gvk.Kind)
 		r := providerconfig.NewReconciler(
@@ -45,7 +52,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options) error {
 			Named(name).
 			WithOptions(o.Pace.Options(mgr.GetClient(), k.config, o.ForControllerRuntime())).
 			For(k.config).
-			Watches(&v1alpha1.ProviderConfigUsage{}, o.Pace.Coalesce(&resource.EnqueueRequestForProviderConfig{Kind: k.gvk.Kind})).
+			Watches(&v1alpha1.ProviderConfigUsage{}, ratelimit.Coalesce(&resource.EnqueueRequestForProviderConfig{Kind: k.gvk.Kind}, users)).
 			Complete(r)
 		if err != nil {
 			return fmt.Errorf("cannot set up the %s controller: %w", k.gvk.Kind, err)

@@ -1,18 +1,17 @@
 package ratelimit
 
 import (
-	"cmp"
+	"context"
+	"slices"
+	"sync"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/workqueue"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
-
-	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
 const (
@@ -22,101 +21,107 @@ const (
 
 	// maxShortDelay is the longest requeue delay that keeps its priority. Consecutive steps and conflict retries use shorter delays.
 	maxShortDelay = 5 * time.Second
+
+	// laneWorkers is the maximum of concurrent reconciles in one lane. A namespace has four lanes, so it leaves workers for the others.
+	laneWorkers = DefaultConcurrency / 5
 )
 
-// A queue returns the most urgent due object whenever the rate limit allows another reconcile.
+// A lane holds the requests of one namespace that have one priority.
+type lane struct {
+	namespace string
+	priority  int
+}
+
+// A queue is the priority queue of controller-runtime. It parks a request while its lane is full.
 type queue struct {
-	// PriorityQueue holds each request until it is due, and scheduler holds it from then on.
 	priorityqueue.PriorityQueue[reconcile.Request]
 
-	scheduler *scheduler
-
 	limiter *Limiter
-	name    string
 	backoff workqueue.TypedRateLimiter[reconcile.Request]
 	kube    client.Client
 	kind    client.Object
+	life    context.Context //nolint:containedctx // It ends at shutdown. The methods of a queue have no context.
+	stop    context.CancelFunc
+	// ends holds the function that Done calls for each running request.
+	ends sync.Map
 
-	// nextWorker is held by the worker that receives the next request. Otherwise, each idle worker would hold a rate limit reservation.
-	nextWorker chan struct{}
-	// done is closed when the queue is shut down.
-	done chan struct{}
+	mu sync.Mutex
+	// due holds the time of the next reconcile of each object.
+	due  map[reconcile.Request]time.Time
+	busy map[lane]int
+	// parked holds the waiting requests of each full lane, in order.
+	parked map[lane][]reconcile.Request
 }
 
-func newQueue(
-	p *Limiter,
-	name string,
-	backoff workqueue.TypedRateLimiter[reconcile.Request],
-	kube client.Client,
-	kind client.Object,
-	workers int,
-) *queue {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.due[name] = map[reconcile.Request]time.Time{}
-	q := &queue{
+func newQueue(p *Limiter, name string, backoff workqueue.TypedRateLimiter[reconcile.Request], kube client.Client, kind client.Object) *queue {
+	life, stop := context.WithCancel(context.Background())
+	return &queue{
 		PriorityQueue: priorityqueue.New(name, func(o *priorityqueue.Opts[reconcile.Request]) { o.RateLimiter = backoff }),
-		limiter:       p, name: name, backoff: backoff, kube: kube, kind: kind,
-		nextWorker: make(chan struct{}, 1), done: make(chan struct{}), scheduler: newScheduler(workers),
-	}
-	go q.scheduleDue()
-	return q
-}
-
-func (q *queue) scheduleDue() {
-	for {
-		r, priority, shutdown := q.PriorityQueue.GetWithPriority()
-		if shutdown {
-			return
-		}
-		q.PriorityQueue.Done(r)
-		to := lane{group: group{namespace: r.Namespace, cluster: r.Name}, priority: priority}
-		switch o := q.object(r).(type) {
-		case *v1alpha1.TalosMachine:
-			to.cluster = cmp.Or(o.ClusterName(), "no cluster")
-		case *v1alpha1.TalosOperation:
-			to.cluster = o.Spec.ClusterRef.Name
-		}
-		q.scheduler.add(r, to)
+		limiter:       p, backoff: backoff, kube: kube, kind: kind, life: life, stop: stop,
+		due: map[reconcile.Request]time.Time{}, busy: map[lane]int{}, parked: map[lane][]reconcile.Request{},
 	}
 }
 
-// object returns the cached object of a request, or nil. It must not be modified.
-func (q *queue) object(r reconcile.Request) client.Object {
-	o, ok := q.kind.DeepCopyObject().(client.Object)
-	if !ok || q.kube.Get(wait.ContextForChannel(q.done), r.NamespacedName, o, client.UnsafeDisableDeepCopy) != nil {
-		return nil
-	}
-	return o
-}
-
-// GetWithPriority first waits for the rate limit and then for a due object.
+// GetWithPriority returns the most urgent due request whose lane is not full, once the Limiter allows its reconcile.
 func (q *queue) GetWithPriority() (reconcile.Request, int, bool) {
-	q.nextWorker <- struct{}{}
-	defer func() { <-q.nextWorker }()
-	if d := q.limiter.reserve(); d > 0 {
-		timer := q.limiter.clock.NewTimer(d)
-		defer timer.Stop()
-		select {
-		case <-timer.C():
-		case <-q.done:
-		}
+	r, priority, shutdown := q.PriorityQueue.GetWithPriority()
+	for !shutdown && !q.enter(r, lane{r.Namespace, priority}) {
+		q.PriorityQueue.Done(r)
+		r, priority, shutdown = q.PriorityQueue.GetWithPriority()
 	}
-	r, ok := q.scheduler.next()
-	q.limiter.recordStart(q.name, r.Request)
-	return r.Request, r.priority, !ok
+	if shutdown {
+		return r, priority, true
+	}
+	endTurn, err := q.limiter.wait(q.life, priority)
+	q.ends.Store(r, func() { endTurn(); q.leave(lane{r.Namespace, priority}) })
+	return r, priority, err != nil
 }
 
 // Done ends the reconcile of a request.
-func (q *queue) Done(r reconcile.Request) { q.scheduler.finish(r) }
+func (q *queue) Done(r reconcile.Request) {
+	if end, ok := q.ends.LoadAndDelete(r); ok {
+		end.(func())() //nolint:forcetypeassert // Only GetWithPriority stores it.
+	}
+	q.PriorityQueue.Done(r)
+}
 
-// Len returns the number of due requests.
-func (q *queue) Len() int { return q.scheduler.length() }
+// enter counts a request as running in its lane, or parks it and returns false.
+func (q *queue) enter(r reconcile.Request, l lane) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.busy[l] < laneWorkers {
+		q.busy[l]++
+		delete(q.due, r)
+		return true
+	}
+	if !slices.Contains(q.parked[l], r) {
+		q.parked[l] = append(q.parked[l], r)
+	}
+	return false
+}
 
-// Get is GetWithPriority without the priority.
-func (q *queue) Get() (reconcile.Request, bool) {
-	r, _, shutdown := q.GetWithPriority()
-	return r, shutdown
+// leave frees a place in a lane, and returns the first parked request to the queue.
+func (q *queue) leave(l lane) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.busy[l]--
+	n := min(1, len(q.parked[l]))
+	next := q.parked[l][:n]
+	if q.parked[l] = q.parked[l][n:]; q.busy[l] == 0 { // Requests that left with another priority did not pass on their places.
+		next = slices.Concat(next, q.parked[l])
+		delete(q.busy, l)
+		delete(q.parked, l)
+	}
+	q.PriorityQueue.AddWithOpts(priorityqueue.AddOpts{Priority: &l.priority}, next...)
+}
+
+func (q *queue) overdue() (longest time.Duration) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, at := range q.due {
+		longest = max(longest, q.limiter.clock.Since(at))
+	}
+	return longest
 }
 
 // AddWithOpts enqueues requests. An object with work in progress always gets high priority. Any other object with a long delay, such as a
@@ -127,38 +132,34 @@ func (q *queue) AddWithOpts(o priorityqueue.AddOpts, requests ...reconcile.Reque
 		if o.RateLimited {
 			each.After = q.backoff.When(r)
 		}
-		switch object := q.object(r); {
-		case object != nil && isInProgress(object):
-			each.Priority = ptr.To(highPriority)
+		object, _ := q.kind.DeepCopyObject().(client.Object)
+		switch err := q.kube.Get(q.life, r.NamespacedName, object, client.UnsafeDisableDeepCopy); {
+		case err == nil && isInProgress(object):
+			each.Priority = new(highPriority)
 		case each.After > maxShortDelay:
-			each.Priority = ptr.To(lowPriority)
+			each.Priority = new(lowPriority)
 		case isUnreachable(object):
-			each.Priority = ptr.To(min(ptr.Deref(o.Priority, 0), BulkPriority))
+			each.Priority = new(min(ptr.Deref(o.Priority, 0), BulkPriority))
 		}
-		q.limiter.recordDue(q.name, r, each.After) // Record this first, because the reconcile may start immediately.
+		q.mu.Lock() // Record this first, because the reconcile may start immediately.
+		if at := q.limiter.clock.Now().Add(each.After); q.due[r].IsZero() || at.Before(q.due[r]) {
+			q.due[r] = at
+		}
+		q.mu.Unlock()
 		q.PriorityQueue.AddWithOpts(each, r)
 	}
 }
 
 // Add enqueues a request that is due now.
-func (q *queue) Add(r reconcile.Request) { q.AddWithOpts(priorityqueue.AddOpts{}, r) }
+func (q *queue) Add(r reconcile.Request) { q.AddAfter(r, 0) }
 
 // AddAfter enqueues a request that is due after a delay.
 func (q *queue) AddAfter(r reconcile.Request, d time.Duration) {
 	q.AddWithOpts(priorityqueue.AddOpts{After: d}, r)
 }
 
-// AddRateLimited enqueues a request that is due after its backoff.
-func (q *queue) AddRateLimited(r reconcile.Request) {
-	q.AddWithOpts(priorityqueue.AddOpts{RateLimited: true}, r)
-}
-
 // ShutDown stops the queue and unblocks all workers.
 func (q *queue) ShutDown() {
-	close(q.done)
-	q.scheduler.stop()
+	q.stop()
 	q.PriorityQueue.ShutDown()
 }
-
-// ShutDownWithDrain calls ShutDown. Draining is unnecessary, because the next process derives the remaining work from the observed state.
-func (q *queue) ShutDownWithDrain() { q.ShutDown() }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,8 +26,6 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
-
-const poll = time.Minute
 
 // A fleet is machines by their name, as the cache has them.
 type fleet struct {
@@ -70,43 +69,32 @@ func (f *fleet) start(ctx context.Context, p *Limiter) priorityqueue.PriorityQue
 	return q.(priorityqueue.PriorityQueue[reconcile.Request])
 }
 
-// TestInProgressObjectsHavePriority: a provider that starts with ten thousand machines first looks at those with which something is going on,
-// wherever they are in the list. It takes its time for the others, and no more than three minutes.
 func TestInProgressObjectsHavePriority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := machines(10_000)
+		f := machines(5_000)
 		now := metav1.Now()
-		f.machines["m-09999"].SetDeletionTimestamp(&now)
-		f.machines["m-05000"].SetConditions(xpv2.Creating())
-		for name, why := range map[string]xpv2.ConditionReason{"m-06000": reasons.Verifying, "m-04000": reasons.WaitingForLock} {
+		f.machines["m-04999"].SetDeletionTimestamp(&now)
+		f.machines["m-02500"].SetConditions(xpv2.Creating())
+		for name, why := range map[string]xpv2.ConditionReason{"m-03000": reasons.Verifying, "m-04000": reasons.WaitingForLock} {
 			f.machines[name].Status.AtProvider.Config.State = v1alpha1.ConfigTrying
 			f.machines[name].SetConditions(xpv2.Condition{Type: v1alpha1.TypeConfigApplied, Reason: why})
 		}
-		if err := f.machines["m-07000"].SetRemovalRecord(v1alpha1.RemovalRecord{UUID: "u"}); err != nil {
+		if err := f.machines["m-03500"].SetRemovalRecord(v1alpha1.RemovalRecord{UUID: "u"}); err != nil {
 			t.Fatalf("SetRemovalRecord(...): %v", err)
 		}
-		if err := f.machines["m-08000"].SetChangeRecord(v1alpha1.ChangeRecord{Change: "c"}); err != nil {
+		if err := f.machines["m-04500"].SetChangeRecord(v1alpha1.ChangeRecord{Change: "c"}); err != nil {
 			t.Fatalf("SetChangeRecord(...): %v", err)
 		}
-		q := f.start(t.Context(), New(clock.RealClock{}, poll, 0))
+		q := f.start(t.Context(), New(clock.RealClock{}, 0))
 		defer q.ShutDown()
 		var order []string
-		begun, times := time.Now(), []time.Time{}
 		for range f.names {
-			r, _ := q.Get()
-			order, times = append(order, r.Name), append(times, time.Now())
+			r, _, _ := q.GetWithPriority()
+			order = append(order, r.Name)
 			q.Done(r)
 		}
-		if got, want := order[:5], []string{"m-05000", "m-06000", "m-07000", "m-08000", "m-09999"}; !slices.Equal(got, want) {
+		if got, want := order[:5], []string{"m-02500", "m-03000", "m-03500", "m-04500", "m-04999"}; !slices.Equal(got, want) {
 			t.Errorf("first came %q, want %q", got, want)
-		}
-		if took := time.Since(begun); took > 3*time.Minute {
-			t.Errorf("all were looked at after %s", took)
-		}
-		for i := range times[:len(times)-200] {
-			if in := times[i+200].Sub(times[i]); in < time.Second {
-				t.Fatalf("200 machines were connected to in %s", in)
-			}
 		}
 	})
 }
@@ -115,11 +103,11 @@ func TestInProgressObjectsHavePriority(t *testing.T) {
 // pace. Machines that do not answer, and are tried again and again, are in nobody's way.
 func TestIdleObjectsDoNotDelayOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := machines(10_000)
-		q := f.start(t.Context(), New(clock.RealClock{}, poll, 0))
+		f := machines(5_000)
+		q := f.start(t.Context(), New(clock.RealClock{}, 0))
 		defer q.ShutDown()
 		take := func() string {
-			r, _ := q.Get()
+			r, _, _ := q.GetWithPriority()
 			q.Done(r)
 			return r.Name
 		}
@@ -140,9 +128,9 @@ func TestIdleObjectsDoNotDelayOthers(t *testing.T) {
 		f.machines["m-00002"].SetDeletionTimestamp(&now)
 		q.AddAfter(request("m-00002"), 15*time.Second)
 		time.Sleep(20 * time.Second)
-		q.Add(request("m-09000"))
+		q.Add(request("m-04900"))
 		synctest.Wait()
-		if got, want := []string{take(), take()}, []string{"m-00002", "m-09000"}; !slices.Equal(got, want) {
+		if got, want := []string{take(), take()}, []string{"m-00002", "m-04900"}; !slices.Equal(got, want) {
 			t.Errorf("next came %q, want %q", got, want)
 		}
 		if next := take(); next == "m-00001" {
@@ -151,60 +139,15 @@ func TestIdleObjectsDoNotDelayOthers(t *testing.T) {
 	})
 }
 
-// TestSmallFleetIsNotRateLimited: all of them are looked at in the moment in which the provider starts, though the workers of another kind have
-// nothing to do and would begin a pass as well.
-func TestSmallFleetIsNotRateLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f, p := machines(30), New(clock.RealClock{}, poll, 0)
-		idle := machines(0).start(t.Context(), p)
-		defer idle.ShutDown()
-		for range DefaultConcurrency {
-			go idle.Get()
-		}
-		synctest.Wait()
-		q := f.start(t.Context(), p)
-		defer q.ShutDown()
-		begun := time.Now()
-		for range f.names {
-			r, _ := q.Get()
-			q.Done(r)
-		}
-		if took := time.Since(begun); took > 0 {
-			t.Errorf("it took %s", took)
-		}
-	})
-}
-
-// TestPerSecond: the pace follows from the number of objects. All are seen in three minutes after a start, and then polls keep up.
-func TestPerSecond(t *testing.T) {
-	for _, tc := range []struct {
-		objects     int
-		poll, after time.Duration
-		least, most float64
-	}{
-		{objects: 3, poll: poll, least: 40, most: 40},
-		{objects: 3, poll: poll, after: time.Hour, least: 40, most: 40},
-		{objects: 10_000, poll: poll, least: 10_000 / 170., most: 150},
-		{objects: 10_000, poll: poll, after: time.Hour, least: 10_000 / 60. * 1.5, most: 500},
-		{objects: 10_000, poll: 10 * time.Minute, after: time.Hour, least: 40, most: 40},
-		{objects: 10_000, after: time.Hour, least: 40, most: 150},
-	} {
-		if got := float64(perSecond(tc.objects, tc.poll, tc.after)); got < tc.least || got > tc.most {
-			t.Errorf("%d objects, polled every %s, %s after the start: %g passes a second, want %g to %g",
-				tc.objects, tc.poll, tc.after, got, tc.least, tc.most)
-		}
-	}
-}
-
 // TestFixedRateIsHonored, whatever the number of objects.
 func TestFixedRateIsHonored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := machines(1000)
-		q := f.start(t.Context(), New(clock.RealClock{}, poll, 5))
+		q := f.start(t.Context(), New(clock.RealClock{}, 5))
 		defer q.ShutDown()
 		begun := time.Now()
 		for range 105 {
-			r, _ := q.Get()
+			r, _, _ := q.GetWithPriority()
 			q.Done(r)
 		}
 		if took := time.Since(begun).Round(time.Second); took != 20*time.Second {
@@ -216,17 +159,17 @@ func TestFixedRateIsHonored(t *testing.T) {
 // TestOverdue: how late passes are is known of those that nobody has begun.
 func TestOverdue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, p := machines(2), New(clock.RealClock{}, poll, 0)
+		f, p := machines(2), New(clock.RealClock{}, 0)
 		q := f.start(t.Context(), p)
 		defer q.ShutDown()
-		r, _ := q.Get()
+		r, _, _ := q.GetWithPriority()
 		q.Done(r)
 		q.AddAfter(r, time.Minute)
 		time.Sleep(30 * time.Second)
 		if got := p.Overdue()["machines"]; got != 30*time.Second {
 			t.Errorf("the second machine has been due for %s, want 30s", got)
 		}
-		next, _ := q.Get()
+		next, _, _ := q.GetWithPriority()
 		q.Done(next)
 		if got := p.Overdue()["machines"]; got != 0 {
 			t.Errorf("nothing is due, but for %s", got)
@@ -237,12 +180,12 @@ func TestOverdue(t *testing.T) {
 // TestWorkersStopImmediately: a provider that ends gives its Lease back only when all of its workers have ended.
 func TestWorkersStopImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q := machines(1000).start(t.Context(), New(clock.RealClock{}, poll, 1))
+		q := machines(1000).start(t.Context(), New(clock.RealClock{}, 1))
 		ended := make(chan struct{})
 		for range DefaultConcurrency {
 			go func() {
 				for {
-					r, shutdown := q.Get()
+					r, _, shutdown := q.GetWithPriority()
 					if shutdown {
 						ended <- struct{}{}
 						return
@@ -265,18 +208,17 @@ func TestWorkersStopImmediately(t *testing.T) {
 
 // TestCoalesce: of thousands one always changes. Whoever counts them is neither woken each time nor put off for ever.
 func TestCoalesce(t *testing.T) {
-	for objects, want := range map[int]int{10: 600, 10_000: 12} {
+	for objects, want := range map[int]int{10: 600, 5_000: 12} {
 		synctest.Test(t, func(t *testing.T) {
-			p := New(clock.RealClock{}, poll, 0)
-			counted, q := machines(objects).start(t.Context(), p), newQueue(p, "clusters", nil, machines(0), &v1alpha1.TalosMachine{}, 1)
-			defer counted.ShutDown()
+			q := machines(0).start(t.Context(), New(clock.RealClock{}, 0))
 			defer q.ShutDown()
 			passes := 0
 			for range 600 {
-				p.Coalesce(&handler.EnqueueRequestForObject{}).Create(t.Context(), event.CreateEvent{Object: &v1alpha1.TalosCluster{}}, q)
+				Coalesce(&handler.EnqueueRequestForObject{}, func(context.Context, reconcile.Request) int { return objects }).
+					Create(t.Context(), event.CreateEvent{Object: &v1alpha1.TalosCluster{}}, q)
 				<-time.After(100 * time.Millisecond)
 				if synctest.Wait(); q.Len() > 0 {
-					r, _ := q.Get()
+					r, _, _ := q.GetWithPriority()
 					q.Done(r)
 					passes++
 				}
@@ -292,7 +234,7 @@ func TestUnreachableMachinesYieldToOtherChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := machines(5)
 		f.machines["m-00001"].SetConditions(xpv2.Unavailable(), xpv2.Condition{Type: v1alpha1.TypeReachable, Status: corev1.ConditionFalse})
-		q := f.start(t.Context(), New(clock.RealClock{}, poll, 0))
+		q := f.start(t.Context(), New(clock.RealClock{}, 0))
 		defer q.ShutDown()
 		worker := reconcile.Request{NamespacedName: client.ObjectKeyFromObject(f.machines["m-00004"])}
 		q.AddWithOpts(priorityqueue.AddOpts{Priority: new(BulkPriority)}, worker)
@@ -302,7 +244,7 @@ func TestUnreachableMachinesYieldToOtherChanges(t *testing.T) {
 		synctest.Wait()
 		var got []string
 		for range f.names {
-			r, _ := q.Get()
+			r, _, _ := q.GetWithPriority()
 			got = append(got, r.Name)
 		}
 		if want := []string{"m-00003", "m-00004", "m-00001", "m-00002", "m-00000"}; !slices.Equal(got, want) {
@@ -320,4 +262,78 @@ func TestUnreachableClusterIsNotUrgent(t *testing.T) {
 			t.Errorf("%s: got %t, want %t", reason, !want, want)
 		}
 	}
+}
+
+// hang runs the workers of a controller. Each reconcile takes as long as one of an unreachable machine. The result counts the started
+// reconciles of a namespace.
+func hang(t *testing.T, q priorityqueue.PriorityQueue[reconcile.Request]) (started func(namespace string) int) {
+	t.Helper()
+	var mu sync.Mutex
+	counts := map[string]int{}
+	for range DefaultConcurrency {
+		go func() {
+			for r, _, shutdown := q.GetWithPriority(); !shutdown; r, _, shutdown = q.GetWithPriority() {
+				mu.Lock()
+				counts[r.Namespace]++
+				mu.Unlock()
+				select {
+				case <-time.After(15 * time.Second):
+				case <-t.Context().Done():
+				}
+				q.Done(r)
+			}
+		}()
+	}
+	return func(namespace string) int {
+		synctest.Wait()
+		mu.Lock()
+		defer mu.Unlock()
+		return counts[namespace]
+	}
+}
+
+func addMachines(q priorityqueue.PriorityQueue[reconcile.Request], namespace string, n, priority int) {
+	for i := range n {
+		key := client.ObjectKey{Namespace: namespace, Name: fmt.Sprint(priority, "-", i)}
+		q.AddWithOpts(priorityqueue.AddOpts{Priority: &priority}, reconcile.Request{NamespacedName: key})
+	}
+}
+
+func TestOneNamespaceCannotStarveAnother(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := New(clock.RealClock{}, 0)
+		q := machines(0).start(t.Context(), p)
+		defer q.ShutDown()
+		for _, priority := range []int{highPriority, 0, BulkPriority, lowPriority} {
+			addMachines(q, "heavy", 1000, priority)
+		}
+		started := hang(t, q)
+		<-time.After(10 * time.Second)
+		addMachines(q, "other", 5, lowPriority)
+		if got := started("other"); got != 5 {
+			t.Errorf("%d of 5 polls started", got)
+		}
+		if got := p.Overdue()["machines"]; got != 10*time.Second {
+			t.Errorf("the parked requests are overdue by %s, want 10s", got)
+		}
+		<-time.After(3 * time.Minute)
+		if got, late := started("heavy"), p.Overdue()["machines"]; got != 4000 || late > 0 {
+			t.Errorf("%d of 4000 requests started, and one is overdue by %s", got, late)
+		}
+	})
+}
+
+func TestPollsTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := machines(0).start(t.Context(), New(clock.RealClock{}, 0))
+		defer q.ShutDown()
+		addMachines(q, "polled", 3*pollTurns, lowPriority)
+		started := hang(t, q)
+		addMachines(q, "changed", 3*pollTurns, 0)
+		got := []int{started("changed"), started("polled")}
+		<-time.After(turnTime)
+		if got, want := append(got, started("polled")), []int{3 * pollTurns, pollTurns, 2 * pollTurns}; !slices.Equal(got, want) {
+			t.Errorf("changes, polls, and polls after one turn: got %v, want %v", got, want)
+		}
+	})
 }

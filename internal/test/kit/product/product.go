@@ -23,16 +23,13 @@ import (
 	"github.com/maesh/provider-ichor/internal/webhook"
 )
 
-// unlimited is more passes a second than any test makes.
-const unlimited = 1 << 20
-
 // Options for all controllers, with a pool of connections that ends with the test.
 func Options(t *testing.T, poll time.Duration) controller.Options {
 	t.Helper()
 	pool := talos.NewPool(talos.Options{})
 	t.Cleanup(pool.Close)
 	clk := clock.RealClock{}
-	return controller.Options{Options: kit.Controllers(poll), Clock: clk, Pace: ratelimit.New(clk, poll, unlimited), Pool: pool}
+	return controller.Options{Options: kit.Controllers(poll), Clock: clk, Pace: ratelimit.New(clk, 0), Pool: pool}
 }
 
 // Client reaches a management cluster with all kinds that the provider knows.

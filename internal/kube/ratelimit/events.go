@@ -7,6 +7,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
@@ -30,15 +31,6 @@ func Coalesce(h handler.EventHandler, count func(context.Context, reconcile.Requ
 	}
 }
 
-// Coalesce is the function Coalesce for an object that aggregates all objects of the provider.
-func (p *Limiter) Coalesce(h handler.EventHandler) handler.EventHandler {
-	return Coalesce(h, func(context.Context, reconcile.Request) int {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		return p.countObjects()
-	})
-}
-
 type coalescingQueue struct {
 	requests
 
@@ -48,4 +40,10 @@ type coalescingQueue struct {
 // Add enqueues a request after the coalescing delay. A request that is already due earlier is not postponed.
 func (g coalescingQueue) Add(r reconcile.Request) {
 	g.AddAfter(r, min(time.Duration(g.count(r))*coalescePerObject, maxShortDelay))
+}
+
+// SkipInitialList returns a predicate that drops the create events of the initial list. Use it for watches that enqueue other objects.
+// Every object is reconciled at startup anyway, and mapping thousands of events would take longer than those reconciles.
+func SkipInitialList() predicate.Predicate {
+	return predicate.Funcs{CreateFunc: func(e event.CreateEvent) bool { return !e.IsInInitialList }}
 }
