@@ -180,7 +180,7 @@ func newManager(cfg *rest.Config, f *options, watched shard.Shard) (ctrl.Manager
 	if err != nil {
 		return nil, fmt.Errorf("cannot create the manager: %w", err)
 	}
-	return consistent.Manager(mgr)
+	return consistent.Manager(mgr), nil
 }
 
 func controllerOptions(f *options, log logging.Logger) (controller.Options, error) {

@@ -133,7 +133,7 @@ func SetupGated(mgr ctrl.Manager, o Options, failed func(error)) error {
 		return fmt.Errorf("cannot watch the CRDs of the provider: %w", err)
 	}
 	connector := connect.New(mgr.GetAPIReader(), o.Pool, o.Clock)
-	surveyor := survey.New(mgr.GetAPIReader(), connector, o.Clock)
+	surveyor := survey.New(mgr.GetAPIReader(), survey.Index(mgr.GetClient(), mgr.GetFieldIndexer()), connector, o.Clock)
 	d := NewDependencies(mgr, o, connector, surveyor, wiring.NewOpener(connector, surveyor))
 	for _, g := range groups() {
 		o.Gate.Register(func() {
@@ -145,10 +145,9 @@ func SetupGated(mgr ctrl.Manager, o Options, failed func(error)) error {
 	return nil
 }
 
-// NewDependencies creates the cluster locks and connects the survey cache to the manager's cache.
+// NewDependencies creates the components that all controllers share.
 func NewDependencies(mgr ctrl.Manager, o Options, c *connect.Connector, s *survey.Surveyor, open wiring.Opener) wiring.Dependencies {
 	s.Settle = wiring.PodSettle(requeue.NewHints(o.Wait))
-	s.Cache().UseReader(survey.Index(mgr.GetClient(), mgr.GetFieldIndexer()))
 	locks := disruption.NewLocker(newLocks(mgr.GetClient(), mgr.GetAPIReader(), o.Clock), mgr.GetAPIReader())
 	return wiring.Dependencies{
 		Survey: s, Locks: locks, Open: open, Snapshots: c.Snapshots, Idle: idle.New(o.Clock, o.PollInterval),

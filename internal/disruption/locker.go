@@ -91,7 +91,7 @@ func (l *Locker) AcquireDisruptiveLock(
 	maxHolders int,
 ) (*clusterlock.Held, error) {
 	if e == NotExempt {
-		n, err := survey.CountApprovedControlPlanes(ctx, l.reader, cluster.Namespace, cluster.Name)
+		n, err := survey.CountApprovedControlPlanes(ctx, l.reader, cluster)
 		if err != nil {
 			return nil, fmt.Errorf("cannot count the approved control planes of cluster %q: %w", cluster.Name, err)
 		}

@@ -32,8 +32,6 @@ type Runner struct {
 	survey survey.Reader
 	cache  survey.CacheReader
 	actor  *act.Actor
-
-	attempts lockAttempts
 }
 
 // NewRunner returns a Runner.
@@ -85,9 +83,7 @@ func (r *Runner) acquire(
 		if o, err = r.checkRolloutOrder(ctx, w, wf); o.Result != 0 {
 			return nil, o, err
 		}
-		leave, full := r.attempts.admit(w.Cluster, now, w.MaxConcurrent)
-		defer leave()
-		if o, err = r.checkCapacity(ctx, w, wf, full); o.Result != 0 || err != nil {
+		if o, err = r.checkCapacity(ctx, w, wf, now.Full(w.MaxConcurrent)); o.Result != 0 || err != nil {
 			return nil, o, err
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/clock"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -48,15 +47,12 @@ type CacheReader interface {
 // A Cache shares the state of each cluster among all reconciles, so that n machines do not query each other n times.
 type Cache struct {
 	surveyor *Surveyor
-	reader   client.Reader
+	reader   CachedReader
 	clock    clock.PassiveClock
 	// watched returns the Node informer of a cluster. It is set while other controllers are already running.
 	watched atomic.Pointer[func(types.NamespacedName) cache.Indexer]
 	entries entryStore
 }
-
-// UseReader makes the cache read objects from a cached client. It must be called before the first read.
-func (c *Cache) UseReader(cached client.Reader) { c.reader = cached }
 
 // UseNodes makes the cache read Nodes from an informer with NodeIndexers. The function returns nil for a cluster without an informer.
 func (c *Cache) UseNodes(watched func(cluster types.NamespacedName) cache.Indexer) {
@@ -206,7 +202,7 @@ func (c *Cache) buildEntry(
 	idleTTL time.Duration,
 ) (cacheEntry, error) {
 	now := c.clock.Now()
-	o, err := c.surveyor.readObjectsWith(ctx, c.reader, cluster)
+	o, err := c.readObjects(ctx, cluster)
 	if err != nil {
 		return cacheEntry{}, err
 	}

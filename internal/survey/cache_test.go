@@ -174,7 +174,7 @@ func TestFailedRefreshIsNotCached(t *testing.T) {
 	boom := errors.New("boom")
 	fail := true
 	s, _ := surveyor(t, &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()})
-	s.cache.reader = fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(controlPlanes()...).WithInterceptorFuncs(interceptor.Funcs{
+	failing := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(controlPlanes()...).WithInterceptorFuncs(interceptor.Funcs{
 		List: func(ctx context.Context, c client.WithWatch, l client.ObjectList, o ...client.ListOption) error {
 			if fail {
 				return boom
@@ -182,6 +182,7 @@ func TestFailedRefreshIsNotCached(t *testing.T) {
 			return c.List(ctx, l, o...)
 		},
 	}).Build()
+	s.cache.reader = kit.Unindexed{Reader: failing}
 	if _, err := s.Cache().Cluster(t.Context(), home, 0); !errors.Is(err, boom) {
 		t.Fatalf("got %v, want %v", err, boom)
 	}
@@ -320,7 +321,7 @@ func TestIdleCacheEntryIsInvalidated(t *testing.T) {
 				machineObject("cp-3"),
 			).Build()
 			clk := clocktesting.NewFakePassiveClock(start)
-			s := NewWith(c, a, clk)
+			s := NewWith(c, kit.Unindexed{Reader: c}, a, clk)
 			if _, err := s.Cache().Cluster(t.Context(), home, rest); err != nil {
 				t.Fatal(err)
 			}
@@ -346,7 +347,7 @@ func TestIdleCacheEntryIsInvalidated(t *testing.T) {
 func TestCachedStateAfterDecision(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}
 	c := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(controlPlanes()...).Build()
-	s := NewWith(c, a, clocktesting.NewFakePassiveClock(start))
+	s := NewWith(c, kit.Unindexed{Reader: c}, a, clocktesting.NewFakePassiveClock(start))
 	if _, err := s.Cache().Cluster(t.Context(), home, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -370,7 +371,7 @@ func TestLargeClusterCacheAfterDecision(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}
 	c := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(manyMachines()...).Build()
 	clk := clocktesting.NewFakePassiveClock(start)
-	s := NewWith(c, a, clk)
+	s := NewWith(c, kit.Unindexed{Reader: c}, a, clk)
 	knows := func(name string) bool {
 		t.Helper()
 		f, err := s.Cache().Cluster(t.Context(), home, time.Hour)
@@ -437,7 +438,7 @@ func TestIdleLargeClusterCache(t *testing.T) {
 			if tc.open == nil {
 				tc.open = &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}
 			}
-			s := NewWith(c, tc.open, clk)
+			s := NewWith(c, kit.Unindexed{Reader: c}, tc.open, clk)
 			if _, err := s.Cache().Cluster(t.Context(), home, tc.rest); err != nil {
 				t.Fatal(err)
 			}
@@ -600,8 +601,7 @@ func TestWorkersIncludedInLargeClusterFacts(t *testing.T) {
 	c := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(append(manyMachines(), given, twin)...).
 		WithIndex(&v1alpha1.TalosMachine{}, claimIndex, keysOf).Build()
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}
-	s := NewWith(c, a, clocktesting.NewFakePassiveClock(start))
-	s.Cache().UseReader(Index(c, made{}))
+	s := NewWith(c, Index(c, made{}), a, clocktesting.NewFakePassiveClock(start))
 	for name, want := range map[string]struct{ machines, twins int }{"w-1": {largeCluster + 4, 0}, "given": {4, 1}} {
 		a.configured["addr-"+name] = &fakeMachine{
 			State: kit.State{UUID: "uuid-" + name, BootID: "b", Version: "v1.13.9", Status: inStage("running")},

@@ -3,8 +3,6 @@ package survey
 import (
 	"context"
 
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -13,8 +11,8 @@ import (
 )
 
 // New returns a Surveyor that connects to clusters through c. The reader must be uncached; see NewWith.
-func New(reader client.Reader, c *connect.Connector, clk clock.PassiveClock) *Surveyor {
-	s := NewWith(reader, opener{c}, clk)
+func New(reader client.Reader, cached CachedReader, c *connect.Connector, clk clock.PassiveClock) *Surveyor {
+	s := NewWith(reader, cached, opener{c}, clk)
 	s.Maintenance = func(address, fingerprint string) Machine { return c.Maintenance(address, fingerprint) }
 	return s
 }
@@ -35,19 +33,13 @@ func (o opener) Open(ctx context.Context, c *v1alpha1.TalosCluster) (Access, err
 	return access{a}, nil
 }
 
-// access restricts a connect.Access to read-only calls.
-type access struct{ a *connect.Access }
+// access restricts the Talos clients of a connect.Access to read-only calls.
+type access struct{ *connect.Access }
 
-func (a access) Drain() v1alpha1.MachineDrain { return a.a.Settings.Drain }
+func (a access) Drain() v1alpha1.MachineDrain { return a.Settings.Drain }
 
-func (a access) Machine(address string) Machine { return a.a.Machine(address) }
+func (a access) Machine(address string) Machine { return a.Access.Machine(address) }
 
 func (a access) Maintenance(address, fingerprint string) Machine {
-	return a.a.Maintenance(address, fingerprint)
+	return a.Access.Maintenance(address, fingerprint)
 }
-
-func (a access) Kubernetes() (kubernetes.Interface, error) { return a.a.Kubernetes() }
-
-func (a access) Ready(ctx context.Context, at string) connect.Readiness { return a.a.Ready(ctx, at) }
-
-func (a access) Objects() (dynamic.Interface, error) { return a.a.Objects() }

@@ -1,12 +1,20 @@
 package survey
 
 import (
+	"context"
+	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/clock"
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
+	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
@@ -55,6 +63,59 @@ func TestBlockingDuplicateClaims(t *testing.T) {
 			}
 			if diff := cmp.Diff([]bool{tc.want, tc.want}, []bool{len(m.SameMachine) > 0, len(twins) > 0}); diff != "" {
 				t.Errorf("blocked in a survey and at admission: -want, +got:\n%s", diff)
+			}
+		})
+	}
+}
+
+// A catchingUp cache has the first state until its time has come.
+type catchingUp struct {
+	CachedReader
+
+	at      time.Time
+	current CachedReader
+}
+
+func (c catchingUp) Find(ctx context.Context, keys ...string) ([]v1alpha1.TalosMachine, error) {
+	if time.Now().Before(c.at) {
+		return c.CachedReader.Find(ctx, keys...)
+	}
+	return c.current.Find(ctx, keys...)
+}
+
+func TestSurveyFindsEarlierClaimsWithoutListingOtherNamespaces(t *testing.T) {
+	version := func(v string) func(*v1alpha1.TalosMachine) {
+		return func(m *v1alpha1.TalosMachine) { m.ResourceVersion = v }
+	}
+	moved := func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Address = "addr-twin" }
+	mine, twin := machineObject("cp-1", moved, version("12")), machineObject("twin", inNamespace("elsewhere"), version("11"))
+	for name, tc := range map[string]struct {
+		cached []client.Object
+		lag    time.Duration
+		// want is nil if the survey must fail.
+		want []string
+	}{
+		"NewMachine":     {lag: time.Second, want: []string{"elsewhere/twin"}},
+		"ChangedAddress": {cached: []client.Object{machineObject("cp-1", version("9"))}, lag: time.Second, want: []string{"elsewhere/twin"}},
+		"OnlyStatusLags": {
+			cached: []client.Object{machineObject("cp-1", moved, version("10")), twin}, lag: time.Hour, want: []string{"elsewhere/twin"},
+		},
+		"StuckCache": {cached: []client.Object{machineObject("cp-1", version("9"))}, lag: time.Hour},
+	} {
+		server := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(cluster(), mine, twin).WithInterceptorFuncs(interceptor.Funcs{
+			List: func(ctx context.Context, c client.WithWatch, l client.ObjectList, opts ...client.ListOption) error {
+				if (&client.ListOptions{}).ApplyOptions(opts).Namespace == "" {
+					return errors.New("all namespaces were listed")
+				}
+				return c.List(ctx, l, opts...)
+			},
+		}).Build()
+		synctest.Test(t, func(t *testing.T) {
+			cached := catchingUp{CachedReader: indexed(t, tc.cached...), at: time.Now().Add(tc.lag), current: indexed(t, mine, twin)}
+			f, err := NewWith(server, cached, closed{}, clock.RealClock{}).Objects(t.Context(), home)
+			m, _ := f.Machine("uid-cp-1")
+			if diff := cmp.Diff(tc.want, m.SameMachine); diff != "" || (err == nil) != (tc.want != nil) {
+				t.Errorf("%s: error %v; -want, +got:\n%s", name, err, diff)
 			}
 		})
 	}

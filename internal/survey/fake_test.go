@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -66,6 +67,9 @@ func (m *fakeMachine) questions() []string {
 
 // A fakeAccess has machines behind addresses: with their configuration, or blank.
 type fakeAccess struct {
+	// bodies are the responses of the API server behind RESTConfig, by path.
+	bodies map[string]string
+
 	configured, blank map[string]*fakeMachine
 	kube              kubernetes.Interface
 	kubeErr           error
@@ -130,7 +134,8 @@ func scheme(t *testing.T) *kruntime.Scheme {
 func surveyor(t *testing.T, a Opener, objects ...client.Object) (*Surveyor, *clocktesting.FakePassiveClock) {
 	t.Helper()
 	clk := clocktesting.NewFakePassiveClock(start)
-	return NewWith(fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(objects...).Build(), a, clk), clk
+	c := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(objects...).Build()
+	return NewWith(c, kit.Unindexed{Reader: c}, a, clk), clk
 }
 
 func cluster() *v1alpha1.TalosCluster {
@@ -199,3 +204,5 @@ func node(name, uuid string, change ...func(*corev1.Node)) *corev1.Node {
 	}
 	return n
 }
+
+func (a *fakeAccess) RESTConfig() (*rest.Config, error) { return kit.RESTConfig(a.bodies), a.kubeErr }

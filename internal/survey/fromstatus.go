@@ -20,9 +20,7 @@ const yes = "yes"
 func FromStatus(
 	ctx context.Context, r client.Reader, clk clock.PassiveClock, cluster types.NamespacedName,
 ) (facts.Cluster, []facts.Operation, error) {
-	s := NewWith(r, nil, clk)
-	s.namespace = cluster.Namespace
-	o, err := s.readObjects(ctx, cluster)
+	o, err := NewWith(r, nil, nil, clk).readObjects(ctx, cluster)
 	if err != nil {
 		return facts.Cluster{}, nil, err
 	}

@@ -2,8 +2,8 @@ package survey
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
-	"time"
 
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -12,14 +12,22 @@ import (
 	"github.com/maesh/provider-ichor/internal/identify"
 )
 
-// claimIndex is the cache index that finds the TalosMachines that claim the same machine, without listing all TalosMachines.
-const claimIndex = "claimed"
+// A CachedReader reads from the informer cache. *Indexed implements it.
+type CachedReader interface {
+	client.Reader
+	// Find returns the TalosMachines of all namespaces that have one of the index keys. It may repeat them and add unrelated ones. They
+	// must not be modified.
+	Find(ctx context.Context, keys ...string) ([]v1alpha1.TalosMachine, error)
+}
 
-// indexBudget is how long the first caller waits for the cache to sync.
-const indexBudget = 2 * time.Second
+const (
+	// claimIndex is the cache index of TalosMachines by their claims and their cluster.
+	claimIndex = "claimed"
+	// maxLookups is the number of keys from which listing all machines is faster.
+	maxLookups = 1000
+)
 
-// Indexed is a cached reader that finds duplicate TalosMachines through an index. It creates the index on first use, because the
-// TalosMachine kind may not be available earlier.
+// Indexed is a cached reader with an index of TalosMachines.
 type Indexed struct {
 	client.Reader
 
@@ -27,31 +35,43 @@ type Indexed struct {
 	hasIndex atomic.Bool
 }
 
-// Index wraps a cached reader in an Indexed.
+// Index wraps a cached reader in an Indexed. The first lookup adds the index: the kind may not be activated earlier, and a standby
+// replica serves the webhooks without starting a controller.
 func Index(cached client.Reader, indexer client.FieldIndexer) *Indexed {
 	return &Indexed{Reader: cached, indexer: indexer}
 }
 
-// Ready reports whether the cache has synced all TalosMachines and has the index. It waits for at most indexBudget.
-func (i *Indexed) Ready(ctx context.Context) bool {
-	if i.hasIndex.Load() {
-		return true
+// Find implements CachedReader.
+func (i *Indexed) Find(ctx context.Context, keys ...string) (found []v1alpha1.TalosMachine, err error) {
+	if len(keys) >= maxLookups {
+		return listMachines(ctx, i.Reader)
 	}
-	ctx, cancel := context.WithTimeout(ctx, indexBudget)
-	defer cancel()
-	err := i.indexer.IndexField(ctx, &v1alpha1.TalosMachine{}, claimIndex, keysOf)
-	if err != nil { // The index may already exist, because several callers can share one cache.
-		_, err = i.listByKey(ctx, "")
+	for _, key := range keys {
+		machines, err := i.lookUp(ctx, key)
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, machines...)
 	}
-	i.hasIndex.Store(err == nil)
-	return err == nil
+	return found, nil
 }
 
-// listByKey returns the TalosMachines that have an index key.
-func (i *Indexed) listByKey(ctx context.Context, key string, in ...client.ListOption) ([]v1alpha1.TalosMachine, error) {
+func (i *Indexed) lookUp(ctx context.Context, key string, in ...client.ListOption) ([]v1alpha1.TalosMachine, error) {
+	if !i.hasIndex.Load() { // The call fails if another Indexed has added the index. The list reports a missing one.
+		_ = i.indexer.IndexField(ctx, &v1alpha1.TalosMachine{}, claimIndex, keysOf)
+	}
+	machines, err := listMachines(ctx, i.Reader, append(in, client.MatchingFields{claimIndex: key})...)
+	i.hasIndex.Store(err == nil)
+	return machines, err
+}
+
+// listMachines lists TalosMachines that must not be modified.
+func listMachines(ctx context.Context, r client.Reader, in ...client.ListOption) ([]v1alpha1.TalosMachine, error) {
 	l := &v1alpha1.TalosMachineList{}
-	err := i.List(ctx, l, append(in, client.MatchingFields{claimIndex: key}, client.UnsafeDisableDeepCopy)...)
-	return l.Items, err
+	if err := r.List(ctx, l, append(in, client.UnsafeDisableDeepCopy)...); err != nil {
+		return nil, fmt.Errorf("cannot list TalosMachines: %w", err)
+	}
+	return l.Items, nil
 }
 
 func keysOf(o client.Object) []string {
@@ -59,40 +79,18 @@ func keysOf(o client.Object) []string {
 	if !ok {
 		return nil
 	}
-	keys := append(identify.Claim(m).Keys(), clusterKey(m.ClusterName()))
+	keys := append(identify.Claim(m).Keys(), clusterKey(clusterOf(m)))
 	if m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
-		keys = append(keys, controlPlanesKey(m.ClusterName()))
+		keys = append(keys, controlPlanesKey(clusterOf(m)))
 	}
 	return keys
 }
 
-func clusterKey(name string) string       { return "cluster " + name }
-func controlPlanesKey(name string) string { return "control planes of " + name }
+func clusterKey(cluster types.NamespacedName) string { return "cluster " + cluster.String() }
+func controlPlanesKey(cluster types.NamespacedName) string {
+	return "control planes of " + cluster.String()
+}
 
-// listRelated returns the TalosMachines of a cluster, and all TalosMachines of other clusters that claim one of its machines. The result
-// may contain unrelated or repeated entries.
-func (i *Indexed) listRelated(ctx context.Context, cluster types.NamespacedName) ([]v1alpha1.TalosMachine, error) {
-	all, err := i.listByKey(ctx, clusterKey(cluster.Name), client.InNamespace(cluster.Namespace), client.Limit(largeCluster))
-	if err != nil {
-		return nil, err
-	}
-	if len(all) >= largeCluster { // Listing all machines is faster than thousands of index lookups.
-		l := &v1alpha1.TalosMachineList{}
-		err := i.List(ctx, l, client.UnsafeDisableDeepCopy)
-		return l.Items, err
-	}
-	for n := range all[:len(all):len(all)] {
-		for _, key := range identify.Claim(&all[n]).Keys() {
-			same, err := i.listByKey(ctx, key)
-			if err != nil {
-				return nil, err
-			}
-			for _, m := range same {
-				if m.GetNamespace() != cluster.Namespace || m.ClusterName() != cluster.Name {
-					all = append(all, m)
-				}
-			}
-		}
-	}
-	return all, nil
+func clusterOf(m *v1alpha1.TalosMachine) types.NamespacedName {
+	return types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}
 }

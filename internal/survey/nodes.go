@@ -89,7 +89,8 @@ func readNodes(ctx context.Context, a Access, c *v1alpha1.TalosCluster, from nod
 		}
 	}
 	if r.index == nil {
-		if r.index, err = from.lists.read(ctx, c.GetUID(), kube.CoreV1().Nodes()); err != nil {
+		list := func(ctx context.Context) (cache.Indexer, error) { return listNodes(ctx, kube.CoreV1().Nodes()) }
+		if r.index, err = from.lists.Next(ctx, c.GetUID(), list); err != nil {
 			return nodeReader{why: "cannot list the Nodes of the cluster: " + stableErrorText(err)}
 		}
 	}

@@ -24,41 +24,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
-// CountApprovedControlPlanes counts the approved control plane nodes of a cluster. It is the only function that counts them outside a
-// survey. A machine that is being deleted still counts, unless its removal is complete or it cannot be wiped and is kept out of etcd. The
-// reader must be uncached. A caller with an index can pass list options to narrow the search.
-func CountApprovedControlPlanes(ctx context.Context, r client.Reader, namespace, cluster string, in ...client.ListOption) (int, error) {
-	l := &v1alpha1.TalosMachineList{}
-	if err := r.List(ctx, l, append(in, client.InNamespace(namespace), client.UnsafeDisableDeepCopy)...); err != nil {
-		return 0, fmt.Errorf("cannot list the TalosMachines in namespace %q: %w", namespace, err)
-	}
-	n := 0
-	for i := range l.Items {
-		m := &l.Items[i]
-		if !m.IsApprovedControlPlane(cluster) {
-			continue
-		}
-		record, err := m.RemovalRecord()
-		if err != nil {
-			return 0, err
-		}
-		if record == nil || (!record.Completed && !record.KeptOut) {
-			n++
-		}
-	}
-	return n, nil
-}
-
-// ApprovedControlPlanes is the cached variant of CountApprovedControlPlanes. It is for status only and must never be used for a decision.
-// Its cost does not depend on the number of workers.
-func (c *Cache) ApprovedControlPlanes(ctx context.Context, cluster types.NamespacedName) (int, error) {
-	var in []client.ListOption
-	if i, ok := c.reader.(*Indexed); ok && i.Ready(ctx) {
-		in = append(in, client.MatchingFields{claimIndex: controlPlanesKey(cluster.Name)})
-	}
-	return CountApprovedControlPlanes(ctx, c.reader, cluster.Namespace, cluster.Name, in...)
-}
-
 // objects holds the resources in the management cluster that belong to one cluster.
 type objects struct {
 	name    types.NamespacedName
@@ -91,7 +56,7 @@ type objects struct {
 // thousands of machines, there can be a hundred. Each caller gets its own copy of the machine facts, to which it can add machine and Node
 // state.
 func (s *Surveyor) readObjects(ctx context.Context, name types.NamespacedName) (*objects, error) {
-	all, err := s.reads.Next(ctx, name, func(ctx context.Context) (*objects, error) { return s.readObjectsWith(ctx, s.reader, name) })
+	all, err := s.reads.Next(ctx, name, func(ctx context.Context) (*objects, error) { return s.listObjects(ctx, name) })
 	if err != nil {
 		return nil, err
 	}
@@ -100,16 +65,41 @@ func (s *Surveyor) readObjects(ctx context.Context, name types.NamespacedName) (
 	return &own, nil
 }
 
-func (s *Surveyor) readObjectsWith(ctx context.Context, r client.Reader, name types.NamespacedName) (*objects, error) {
-	o, err := s.readCluster(ctx, r, name)
+func (s *Surveyor) listObjects(ctx context.Context, name types.NamespacedName) (*objects, error) {
+	o, err := s.readCluster(ctx, s.reader, name)
 	if err != nil {
 		return nil, err
 	}
-	machines, err := s.listMachines(ctx, r, name)
+	local, err := listMachines(ctx, s.reader, client.InNamespace(name.Namespace))
 	if err != nil {
-		return nil, fmt.Errorf("cannot list TalosMachines: %w", err)
+		return nil, err
 	}
-	return o, o.add(machines)
+	members := membersOf(name, local)
+	if s.cache.reader == nil {
+		return o, o.add(members, local)
+	}
+	foreign, err := foreignClaimants(ctx, s.cache.reader, name, members)
+	if err != nil {
+		return nil, err
+	}
+	return o, o.add(members, local, foreign)
+}
+
+// readObjects reads the objects of a cluster from the informer cache.
+func (c *Cache) readObjects(ctx context.Context, name types.NamespacedName) (*objects, error) {
+	o, err := c.surveyor.readCluster(ctx, c.reader, name)
+	if err != nil {
+		return nil, err
+	}
+	members, err := c.Machines(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	claimants, err := c.reader.Find(ctx, claimKeys(members)...)
+	if err != nil {
+		return nil, err
+	}
+	return o, o.add(members, claimants)
 }
 
 // readCluster reads only the TalosCluster.
@@ -127,17 +117,19 @@ func (s *Surveyor) readCluster(ctx context.Context, r client.Reader, name types.
 	return o, nil
 }
 
-// add adds TalosMachines, which may belong to this cluster or to others.
-func (o *objects) add(machines []v1alpha1.TalosMachine) error {
-	for i := range machines {
-		m := &machines[i]
-		if m.GetNamespace() == o.name.Namespace && m.ClusterName() == o.name.Name {
-			o.declared = append(o.declared, m)
-		} else {
-			o.others = append(o.others, m)
+func byName(a, b *v1alpha1.TalosMachine) int { return cmp.Compare(a.GetName(), b.GetName()) }
+
+// add adds the TalosMachines of the cluster. Those of other clusters among the claimants may be duplicates.
+func (o *objects) add(members []*v1alpha1.TalosMachine, claimants ...[]v1alpha1.TalosMachine) error {
+	for _, machines := range claimants {
+		for i := range machines {
+			if m := &machines[i]; clusterOf(m) != o.name {
+				o.others = append(o.others, m)
+			}
 		}
 	}
-	slices.SortFunc(o.declared, func(a, b *v1alpha1.TalosMachine) int { return cmp.Compare(a.GetName(), b.GetName()) })
+	o.declared = members
+	slices.SortFunc(o.declared, byName)
 	o.machines = make([]facts.Machine, 0, len(o.declared))
 	for _, m := range o.declared {
 		f, err := factsOf(m)
@@ -147,25 +139,13 @@ func (o *objects) add(machines []v1alpha1.TalosMachine) error {
 		f.Install = installOf(m, &f, o.takenAt)
 		o.machines = append(o.machines, f)
 	}
-	o.claims = make([]identity.Claim, 0, len(machines))
+	o.claims = make([]identity.Claim, 0, len(o.declared)+len(o.others))
 	for _, m := range slices.Concat(o.declared, o.others) {
 		o.claims = append(o.claims, identify.Claim(m))
 	}
 	o.markDuplicates(o.claims)
 	o.markHostnames()
 	return o.readFailedChanges()
-}
-
-// listMachines lists the TalosMachines of a cluster and their possible duplicates.
-func (s *Surveyor) listMachines(ctx context.Context, r client.Reader, cluster types.NamespacedName) ([]v1alpha1.TalosMachine, error) {
-	if i, ok := r.(*Indexed); ok && i.Ready(ctx) {
-		return i.listRelated(ctx, cluster)
-	}
-	// List all namespaces: if two namespaces claim the same machine, neither TalosMachine may change it.
-	l := &v1alpha1.TalosMachineList{}
-	// The objects are not modified, so a cache does not need to copy them.
-	err := r.List(ctx, l, client.UnsafeDisableDeepCopy, client.InNamespace(s.namespace))
-	return l.Items, err
 }
 
 // facts assembles the cluster facts from the state that was collected so far.

@@ -49,7 +49,7 @@ func TestCountApprovedControlPlanes(t *testing.T) {
 	}
 	s, _ := surveyor(t, closed{}, objects...)
 	const want = 3 // cp-1, and cp-2 and cp-8 until they are gone.
-	got, err := CountApprovedControlPlanes(t.Context(), s.reader, home.Namespace, home.Name)
+	got, err := CountApprovedControlPlanes(t.Context(), s.reader, home)
 	if err != nil || got != want {
 		t.Errorf("got %d (%v), want %d", got, err, want)
 	}
@@ -244,7 +244,7 @@ func TestUnreadableRecords(t *testing.T) {
 				t.Error("an unreadable record was taken for none")
 			}
 			r := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(machineObject("cp-1", change)).Build()
-			if _, err := CountApprovedControlPlanes(t.Context(), r, home.Namespace, home.Name); err == nil && name != "NotAStatus" {
+			if _, err := CountApprovedControlPlanes(t.Context(), r, home); err == nil && name != "NotAStatus" {
 				t.Error("an unreadable record was counted")
 			}
 		})
@@ -328,7 +328,7 @@ func TestDuplicates(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			byIndex, err := s.readObjectsWith(t.Context(), indexed(t, all...), home)
+			byIndex, err := NewWith(nil, indexed(t, all...), nil, s.clock).Cache().readObjects(t.Context(), home)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -453,7 +453,7 @@ func (made) IndexField(context.Context, client.Object, string, client.IndexerFun
 	return errors.New("there is one")
 }
 
-// TestApprovedControlPlanes: status counts what the cache knows, by an index or without one, and not those of a namesake.
+// TestApprovedControlPlanes: status counts what the cache knows, and not those of a namesake.
 func TestApprovedControlPlanes(t *testing.T) {
 	elsewhere := machineObject("cp-5")
 	elsewhere.Namespace = "elsewhere"
@@ -467,12 +467,8 @@ func TestApprovedControlPlanes(t *testing.T) {
 		machineObject("w-1", worker),
 		elsewhere,
 	}
-	s, _ := surveyor(t, &fakeAccess{}, all...)
-	for name, cached := range map[string]client.Reader{"Plain": s.cache.reader, "Indexed": indexed(t, all...)} {
-		s.Cache().UseReader(cached)
-		if n, err := s.Cache().ApprovedControlPlanes(t.Context(), home); n != 2 || err != nil {
-			t.Errorf("%s: got %d, %v; want 2", name, n, err)
-		}
+	if n, err := NewWith(nil, indexed(t, all...), nil, nil).Cache().ApprovedControlPlanes(t.Context(), home); n != 2 || err != nil {
+		t.Errorf("got %d, %v; want 2", n, err)
 	}
 }
 

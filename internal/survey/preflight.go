@@ -54,12 +54,12 @@ func removedFeatures(ctx context.Context, a Access, machines []facts.Machine, fr
 	if err != nil {
 		return nil, err
 	}
-	objects, err := a.Objects()
+	config, err := a.RESTConfig()
 	if err != nil {
 		return nil, fmt.Errorf("cannot check for objects that Kubernetes %s no longer serves: %w", compat.Minor(to), err)
 	}
 	checks, err := kubeupgrade.NewChecksWithStateProvider(
-		path, components.stateOf, restConfigFor(objects), components.controlPlanes(), components.all(), func(string, ...any) {},
+		path, components.stateOf, config, components.controlPlanes(), components.all(), func(string, ...any) {},
 	)
 	if err != nil {
 		return nil, fmt.Errorf("cannot run the upgrade checks for Kubernetes %s: %w", compat.Minor(to), err)

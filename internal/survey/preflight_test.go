@@ -10,8 +10,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	dynamicfake "k8s.io/client-go/dynamic/fake"
 	kubefake "k8s.io/client-go/kubernetes/fake"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -24,16 +22,12 @@ func TestKubernetesUpgrade(t *testing.T) {
 	apiServer := func(args ...string) []talos.StaticPod {
 		return []talos.StaticPod{{Name: "kube-apiserver", Command: append([]string{"/usr/local/bin/kube-apiserver"}, args...)}}
 	}
-	contexts := schema.GroupVersionResource{Group: "resource.k8s.io", Version: "v1alpha3", Resource: "podschedulingcontexts"}
-	object := &unstructured.Unstructured{Object: map[string]any{
-		"apiVersion": "resource.k8s.io/v1alpha3", "kind": "PodSchedulingContext", "metadata": map[string]any{"name": "a", "namespace": "b"},
-	}}
 	cases := map[string]struct {
 		reason   string
 		from, to string
 		pods     []talos.StaticPod
 		worker   talos.Kubelet
-		objects  []runtime.Object
+		objects  map[string]string
 		want     []string
 		asked    bool
 	}{
@@ -65,7 +59,7 @@ func TestKubernetesUpgrade(t *testing.T) {
 		},
 		"Objects": {
 			reason: "Objects that are served no more are lost.", from: "v1.31.4", to: "v1.32.1", pods: apiServer(), asked: true,
-			objects: []runtime.Object{object},
+			objects: map[string]string{"/apis/resource.k8s.io/v1alpha3/podschedulingcontexts": `{"kind": "List", "items": [{"kind": "A"}]}`},
 			want: []string{"objects of resource.k8s.io/v1alpha3 podschedulingcontexts still exist (1), but Kubernetes 1.32 no longer serves that " +
 				"API; migrate them to the replacement API, and delete them: kubectl get podschedulingcontexts.v1alpha3.resource.k8s.io -A"},
 		},
@@ -87,8 +81,7 @@ func TestKubernetesUpgrade(t *testing.T) {
 					"192.0.2.2": {State: kit.State{Kubelet: tc.worker}},
 					"192.0.2.3": {State: kit.State{Kubelet: tc.worker}},
 				},
-				objects: dynamicfake.NewSimpleDynamicClientWithCustomListKinds(runtime.NewScheme(),
-					map[schema.GroupVersionResource]string{contexts: "PodSchedulingContextList"}, tc.objects...),
+				bodies: tc.objects,
 			}
 			got, err := removedFeatures(t.Context(), a, machines, tc.from, tc.to)
 			if err != nil {

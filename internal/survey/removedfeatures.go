@@ -1,14 +1,8 @@
 package survey
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -16,11 +10,6 @@ import (
 	"github.com/cosi-project/runtime/pkg/state"
 	"github.com/siderolabs/go-kubernetes/kubernetes/upgrade"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
-	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/rest"
 
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -115,38 +104,3 @@ func (notFoundError) Error() string { return "the resource does not exist on the
 
 // NotFoundError marks the error as a COSI not-found error.
 func (notFoundError) NotFoundError() {}
-
-// restConfigFor returns a REST config whose requests are served by an existing dynamic client.
-func restConfigFor(objects dynamic.Interface) *rest.Config {
-	return &rest.Config{Host: "http://cluster.invalid", Transport: lister{objects}}
-}
-
-// A lister is an HTTP transport that serves list requests for API groups from a dynamic client.
-type lister struct{ objects dynamic.Interface }
-
-// RoundTrip serves one list request.
-func (l lister) RoundTrip(r *http.Request) (*http.Response, error) {
-	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
-	if r.Method != http.MethodGet || len(parts) != 4 || parts[0] != "apis" {
-		return nil, fmt.Errorf("cannot %s %s: only list requests are supported", r.Method, r.URL.Path)
-	}
-	of := schema.GroupVersionResource{Group: parts[1], Version: parts[2], Resource: parts[3]}
-	code := http.StatusOK
-	var response any
-	list, err := l.objects.Resource(of).List(r.Context(), metav1.ListOptions{})
-	switch s := kerrors.APIStatus(nil); {
-	case errors.As(err, &s):
-		code, response = int(s.Status().Code), s.Status()
-	case err != nil:
-		return nil, err
-	default:
-		response = list
-	}
-	body, err := json.Marshal(response)
-	if err != nil {
-		return nil, err
-	}
-	return &http.Response{
-		StatusCode: code, Header: http.Header{"Content-Type": {"application/json"}}, Body: io.NopCloser(bytes.NewReader(body)), Request: r,
-	}, nil
-}

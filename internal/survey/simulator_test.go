@@ -118,7 +118,7 @@ func newLab(t *testing.T, version string) *lab {
 	t.Cleanup(pool.Close)
 	r := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(objects...).Build()
 	l.kube, l.connect = r, connect.New(r, pool, clock.RealClock{})
-	l.survey = New(r, l.connect, clock.RealClock{})
+	l.survey = New(r, kit.Unindexed{Reader: r}, l.connect, clock.RealClock{})
 	return l
 }
 

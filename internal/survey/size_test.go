@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 // A held is what a cache holds: a list of it costs next to nothing.
@@ -39,7 +40,7 @@ func BenchmarkCacheEntry(b *testing.B) {
 		"Rest": func(m *v1alpha1.TalosMachine) { m.Status.AtProvider.NodeName = m.GetName() },
 		"New":  func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.UUID = "" },
 	} {
-		for _, n := range []int{100, 1000, 10000} {
+		for _, n := range []int{100, 1000, 5000} {
 			b.Run(fmt.Sprintf("%s/%d", name, n), func(b *testing.B) {
 				h := held{cluster: cluster()}
 				nodes := make([]kruntime.Object, 0, n)
@@ -49,7 +50,7 @@ func BenchmarkCacheEntry(b *testing.B) {
 					nodes = append(nodes, node(m.GetName(), "UUID-"+m.GetName(), func(n *corev1.Node) { n.SetLabels(map[string]string{"a": "b"}) }))
 				}
 				s, _ := surveyor(&testing.T{}, &fakeAccess{kube: kubefake.NewClientset(nodes...)})
-				s.cache.reader = h
+				s.cache.reader = kit.Unindexed{Reader: h}
 				v, err := s.cache.buildEntry(b.Context(), home, nil, time.Hour)
 				if err != nil {
 					b.Fatal(err)

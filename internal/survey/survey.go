@@ -10,6 +10,8 @@
 //	Cache.ForMachine        Cache    the same, filtered; may be served while it is refreshed
 //	Cache.WithTarget        Cache    up to 10 s old, plus a live read of a worker target
 //	FromStatus              Status   status fields only
+//
+// A survey lists only the namespace of its cluster. See foreignClaimants for duplicates in other namespaces.
 package survey
 
 import (
@@ -22,6 +24,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -67,6 +70,8 @@ type Access interface {
 	Kubernetes() (kubernetes.Interface, error)
 	// Objects returns a dynamic client for the Kubernetes API of the cluster.
 	Objects() (dynamic.Interface, error)
+	// RESTConfig returns the configuration of those clients.
+	RESTConfig() (*rest.Config, error)
 	// Drain returns the drain defaults of the ProviderConfig.
 	Drain() v1alpha1.MachineDrain
 	// Ready probes one API server directly.
@@ -132,15 +137,13 @@ type Surveyor struct {
 	nodeLists         nodeLists
 	// reads shares one read of a cluster's objects among concurrent callers.
 	reads consistent.Reads[types.NamespacedName, *objects]
-	// namespace, if set, restricts the search for duplicate TalosMachines.
-	namespace string
 }
 
 // NewWith returns a Surveyor that opens clusters with open. The reader must be uncached: a cache can only overcount machines, which is the
-// unsafe direction.
-func NewWith(reader client.Reader, open Opener, c clock.PassiveClock) *Surveyor {
+// unsafe direction. cached serves the Cache, and finds duplicates in other namespaces. If it is nil, the Surveyor has neither.
+func NewWith(reader client.Reader, cached CachedReader, open Opener, c clock.PassiveClock) *Surveyor {
 	s := &Surveyor{reader: reader, open: open, clock: c}
-	s.cache = &Cache{surveyor: s, reader: reader, clock: c}
+	s.cache = &Cache{surveyor: s, reader: cached, clock: c}
 	return s
 }
 
@@ -294,7 +297,7 @@ func (s *Surveyor) MachineObject(ctx context.Context, m *v1alpha1.TalosMachine) 
 	if err != nil {
 		return facts.Cluster{}, err
 	}
-	if err := o.add([]v1alpha1.TalosMachine{*now}); err != nil {
+	if err := o.add([]*v1alpha1.TalosMachine{now}); err != nil {
 		return facts.Cluster{}, err
 	}
 	o.skipMachines()

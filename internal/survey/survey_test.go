@@ -461,7 +461,7 @@ func TestManagementAPIDown(t *testing.T) {
 				t.Errorf("Objects: got %v, want %v", err, boom)
 			}
 			if name == "List" {
-				if _, err := CountApprovedControlPlanes(t.Context(), r, home.Namespace, home.Name); !errors.Is(err, boom) {
+				if _, err := CountApprovedControlPlanes(t.Context(), r, home); !errors.Is(err, boom) {
 					t.Errorf("CountApprovedControlPlanes: got %v, want %v", err, boom)
 				}
 			}

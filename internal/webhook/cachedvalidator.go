@@ -23,8 +23,6 @@ type cachedValidator struct {
 
 	// cached validates against the cache.
 	cached admission.Validator[*v1alpha1.TalosMachine]
-	// ready reports whether the cache can be queried.
-	ready func(context.Context) bool
 }
 
 // newMachineWebhook returns a TalosMachine validator that uses the cache and falls back to the API server.
@@ -36,7 +34,6 @@ func newMachineWebhook(cache *survey.Indexed, now client.Reader, s objectSurveyo
 	return &cachedValidator{
 		Validator: &policyValidator{Validator: uncached, reader: now},
 		cached:    newCacheOnlyValidator(fallbackReader{Indexed: cache, uncached: now}, cache, j),
-		ready:     cache.Ready,
 	}
 }
 
@@ -52,17 +49,15 @@ func newCacheOnlyValidator(
 
 // ValidateCreate validates a new TalosMachine.
 func (g *cachedValidator) ValidateCreate(ctx context.Context, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
-	if g.ready(ctx) {
-		if warnings, err := g.cached.ValidateCreate(ctx, m); err == nil {
-			return warnings, nil
-		}
+	if warnings, err := g.cached.ValidateCreate(ctx, m); err == nil {
+		return warnings, nil
 	}
 	return g.Validator.ValidateCreate(ctx, m)
 }
 
 // ValidateUpdate validates a change to a TalosMachine.
 func (g *cachedValidator) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
-	if !m.IsLeaving() && g.ready(ctx) {
+	if !m.IsLeaving() {
 		if warnings, err := g.cached.ValidateUpdate(ctx, before, m); err == nil {
 			return warnings, nil
 		}

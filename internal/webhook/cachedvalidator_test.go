@@ -70,7 +70,7 @@ func TestWorkerDeleteListsNoMachines(t *testing.T) {
 		t.Helper()
 		m.SetManagementPolicies(xpv2.ManagementPolicies{xpv2.ManagementActionAll}) // The API server's default.
 		server := slow{fake.NewClientBuilder().WithScheme(api.Scheme()).WithObjects(newCluster("ns", "prod", 1), m).Build()}
-		v := newMachineWebhook(survey.Index(down{}, nowhere{}), server, survey.NewWith(server, nil, clock.RealClock{}), validation.New(nil))
+		v := newMachineWebhook(survey.Index(down{}, nowhere{}), server, survey.NewWith(server, nil, nil, clock.RealClock{}), validation.New(nil))
 		_, err := v.ValidateDelete(t.Context(), m)
 		return err
 	}
@@ -100,7 +100,7 @@ func newGlance(t *testing.T, cached, now []client.Object, isDown bool) *cachedVa
 	if isDown {
 		server = down{}
 	}
-	return newMachineWebhook(survey.Index(cache, cache), server, survey.NewWith(server, nil, clock.RealClock{}), validation.New(nil))
+	return newMachineWebhook(survey.Index(cache, cache), server, survey.NewWith(server, nil, nil, clock.RealClock{}), validation.New(nil))
 }
 
 // An indexer is a cache that is filled once it has its index.

@@ -21,7 +21,7 @@ import (
 // Setup registers the validating webhooks with the webhook server of a manager. The reader must be uncached, because a stale cache can
 // overcount control planes and admit an unsafe deletion. Creates and updates may also use the manager's cache; see cachedValidator.
 func Setup(mgr ctrl.Manager, reader client.Reader) error {
-	s, j := survey.NewWith(reader, nil, clock.RealClock{}), validation.New(configMapsIn(reader))
+	s, j := survey.NewWith(reader, nil, nil, clock.RealClock{}), validation.New(configMapsIn(reader))
 	machines := newMachineWebhook(survey.Index(mgr.GetClient(), mgr.GetFieldIndexer()), reader, s, j)
 	err := ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosMachine{}).
 		WithValidator(composedValidator[*v1alpha1.TalosMachine]{machines}).Complete()

@@ -223,6 +223,6 @@ func (c hookedCache) Cluster(ctx context.Context, nn types.NamespacedName, rest 
 
 // surveyor returns the surveyor and the cache of a new process.
 func (w *world) surveyor() (survey.Reader, survey.CacheReader) {
-	s := survey.NewWith(w.api, w.Access(), w.clock)
+	s := survey.NewWith(w.api, kit.Unindexed{Reader: w.api}, w.Access(), w.clock)
 	return s, hookedCache{s.Cache(), w}
 }

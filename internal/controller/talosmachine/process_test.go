@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -297,6 +298,22 @@ func (b *bench) start() {
 	b.process = b.newProcess()
 }
 
+// An awaited cache may lag, but is current for a survey that waits for it.
+type awaited struct {
+	kit.Unindexed
+
+	server client.Reader
+	// asked holds the context and the keys of each lookup.
+	asked sync.Map
+}
+
+func (a *awaited) Find(ctx context.Context, keys ...string) ([]v1alpha1.TalosMachine, error) {
+	if _, isRepeated := a.asked.LoadOrStore([2]any{ctx, strings.Join(keys, " ")}, nil); isRepeated {
+		return kit.Unindexed{Reader: a.server}.Find(ctx)
+	}
+	return a.Unindexed.Find(ctx)
+}
+
 // newProcess begins with nothing in memory.
 func (b *bench) newProcess() process {
 	var p process
@@ -306,8 +323,7 @@ func (b *bench) newProcess() process {
 		p.cache = lagging.New(b.mgmt, b.history, b.before, &v1alpha1.TalosMachine{}, &v1alpha1.TalosCluster{})
 		cached = p.cache
 	}
-	p.survey = survey.NewWith(b.mgmt, b.Access(), b.clock)
-	p.survey.Cache().UseReader(cached)
+	p.survey = survey.NewWith(b.mgmt, &awaited{Unindexed: kit.Unindexed{Reader: cached}, server: b.mgmt}, b.Access(), b.clock)
 	p.survey.Maintenance = b.Access().Maintenance
 	hints := requeue.NewHints(0)
 	locks := disruption.NewLocker(clusterlock.New(cached, b.mgmt, b.clock, clusterlock.WithHolderGone(b.holderGone)), b.mgmt)

@@ -202,7 +202,7 @@ func (w *world) start() {
 	}
 	w.Revive()
 	background := act.NewBackground()
-	s := survey.NewWith(w.mgmt, w.Access(), w.clock)
+	s := survey.NewWith(w.mgmt, kit.Unindexed{Reader: w.mgmt}, w.Access(), w.clock)
 	locks := disruption.NewLocker(clusterlock.New(w.mgmt, w.mgmt, w.clock), w.mgmt)
 	w.reconciler = &reconciler{
 		kube: w.mgmt, reader: w.mgmt, survey: s, cache: s.Cache(), clock: w.clock, events: event.NewNopRecorder(), wait: requeue.Interval,

@@ -100,7 +100,7 @@ func (i *Info) IsWaiting(h Holder) bool {
 // Full returns a *HeldError with the effective limit if the shared lock is full, or nil if another holder may try to join.
 func (i *Info) Full(limit int) *HeldError {
 	limit = min(limit, maxHolders)
-	if i == nil || !i.Shared || limit > len(i.Others)+1 {
+	if limit == 0 || i == nil || !i.Shared || limit > len(i.Others)+1 {
 		return nil
 	}
 	for _, o := range append([]Info{*i}, i.Others...) {

@@ -1,5 +1,5 @@
-// Package consistent provides uncached reads of all TalosMachines or all Nodes without a full list request for each caller. If n machines
-// change at once, full lists would transfer n times n objects. It must never return a result that is older than the request.
+// Package consistent provides uncached reads that concurrent callers share. If n machines change at once, a full list for each would
+// transfer n times n objects. It must never return a result that is older than the request.
 package consistent
 
 import (
@@ -7,54 +7,37 @@ import (
 	"fmt"
 	"slices"
 
-	"sigs.k8s.io/controller-runtime/pkg/cache"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// Manager returns a manager whose uncached reader coalesces concurrent lists of all TalosMachines.
-func Manager(mgr manager.Manager) (manager.Manager, error) {
-	server, err := client.NewWithWatch(mgr.GetConfig(), client.Options{
-		HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(),
-	})
-	if err != nil {
-		return nil, fmt.Errorf("cannot create an uncached client: %w", err)
-	}
-	return coalescingManager{Manager: mgr, reader: newReader(server, cacheIfSynced(mgr.GetCache()))}, nil
+// maxCacheMisses is the maximum number of machines that are read individually. With more, all machines are transferred.
+const maxCacheMisses = 50
+
+// Manager returns a manager whose uncached reader transfers only the TalosMachines that the cache does not have.
+func Manager(mgr manager.Manager) manager.Manager {
+	return sharingManager{Manager: mgr, reader: &reader{Reader: mgr.GetAPIReader(), cached: mgr.GetCache()}}
 }
 
-type coalescingManager struct {
+type sharingManager struct {
 	manager.Manager
 
 	reader *reader
 }
 
 // GetAPIReader returns a reader whose results are never older than the request.
-func (m coalescingManager) GetAPIReader() client.Reader { return m.reader }
+func (m sharingManager) GetAPIReader() client.Reader { return m.reader }
 
 // A reader reads from the API server. It is safe for concurrent use.
 type reader struct {
 	client.Reader
 
-	source machineSource
-	reads  Reads[string, v1alpha1.TalosMachineList]
-	lists  Lists[struct{}, *v1alpha1.TalosMachine]
-}
-
-func newReader(server client.WithWatch, cached func(context.Context) client.Reader) *reader {
-	return &reader{Reader: server, source: machineSource{server: server, cached: cached}}
-}
-
-func cacheIfSynced(c cache.Cache) func(context.Context) client.Reader {
-	return func(ctx context.Context) client.Reader {
-		i, err := c.GetInformer(ctx, &v1alpha1.TalosMachine{}, cache.BlockUntilSynced(false))
-		if err != nil || !i.HasSynced() {
-			return nil
-		}
-		return c
-	}
+	cached client.Reader
+	reads  Reads[string, []v1alpha1.TalosMachine]
 }
 
 // List implements client.Reader. It deep-copies shared objects unless the caller sets UnsafeDisableDeepCopy.
@@ -64,53 +47,76 @@ func (r *reader) List(ctx context.Context, list client.ObjectList, opts ...clien
 	if !ok || o.LabelSelector != nil || o.FieldSelector != nil || o.Limit > 0 || o.Continue != "" || o.Raw != nil {
 		return r.Reader.List(ctx, list, opts...)
 	}
-	scope := ""
-	if r.isSmall(ctx, o.Namespace) {
-		scope = o.Namespace
+	shared, err := r.reads.Next(ctx, o.Namespace, func(ctx context.Context) ([]v1alpha1.TalosMachine, error) {
+		return r.listMachines(ctx, client.InNamespace(o.Namespace))
+	})
+	*into = v1alpha1.TalosMachineList{Items: slices.Clip(shared)} // An append must not modify the shared array.
+	if o.UnsafeDisableDeepCopy == nil || !*o.UnsafeDisableDeepCopy {
+		*into = *into.DeepCopy()
 	}
-	all, err := r.reads.Next(ctx, scope, func(ctx context.Context) (v1alpha1.TalosMachineList, error) { return r.listAll(ctx, scope) })
-	if err != nil {
-		return err
-	}
-	others := func(m v1alpha1.TalosMachine) bool { return o.Namespace != "" && m.GetNamespace() != o.Namespace }
-	into.ListMeta, into.Items = all.ListMeta, all.Items
-	if slices.ContainsFunc(all.Items, others) {
-		into.Items = slices.DeleteFunc(slices.Clone(all.Items), others)
-	}
-	if o.UnsafeDisableDeepCopy != nil && *o.UnsafeDisableDeepCopy {
-		into.Items = slices.Clip(into.Items) // An append must not modify the shared array.
-		return nil
-	}
-	into.Items = slices.Clone(into.Items)
-	for i := range into.Items {
-		into.Items[i] = *into.Items[i].DeepCopy()
-	}
-	return nil
+	return err
 }
 
-// smallNamespace is the number of machines below which a namespace is listed on its own, instead of sharing the list of all namespaces.
-const smallNamespace = 100
-
-// isSmall reports whether the cache has few machines in a namespace. A wrong result only costs time.
-func (r *reader) isSmall(ctx context.Context, namespace string) bool {
-	cached, l := r.source.cached(ctx), &v1alpha1.TalosMachineList{}
-	return namespace != "" && cached != nil &&
-		cached.List(ctx, l, client.InNamespace(namespace), client.Limit(smallNamespace), client.UnsafeDisableDeepCopy) == nil &&
-		len(l.Items) < smallNamespace
+// A revision identifies one version of one object.
+type revision struct {
+	uid     types.UID
+	version string
 }
 
-// listAll returns the TalosMachines of one namespace, or else of all namespaces, at a single resource version.
-func (r *reader) listAll(ctx context.Context, namespace string) (v1alpha1.TalosMachineList, error) {
-	if namespace != "" {
-		var l v1alpha1.TalosMachineList
-		err := r.Reader.List(ctx, &l, client.InNamespace(namespace))
-		return l, err
+func revisionOf(o client.Object) revision { return revision{o.GetUID(), o.GetResourceVersion()} }
+
+// listMachines returns the same as a list from the API server, but transfers only the metadata of the revisions that the cache has.
+func (r *reader) listMachines(ctx context.Context, in client.InNamespace) ([]v1alpha1.TalosMachine, error) {
+	// Read the cache twice. It may be behind the metadata list before the request, and several seconds ahead of the list afterward.
+	known, now := map[revision]*v1alpha1.TalosMachine{}, &metav1.PartialObjectMetadataList{}
+	r.collectCached(ctx, in, known)
+	now.SetGroupVersionKind(v1alpha1.TalosMachineGroupVersionKind.GroupVersion().WithKind("TalosMachineList"))
+	if err := r.Reader.List(ctx, now, in); err != nil {
+		return nil, err
 	}
-	all, version, err := r.lists.Read(ctx, struct{}{}, r.source)
-	out := v1alpha1.TalosMachineList{Items: make([]v1alpha1.TalosMachine, len(all))}
-	out.ResourceVersion = version
-	for i, m := range all {
-		out.Items[i] = *m
+	r.collectCached(ctx, in, known)
+
+	all, misses := make([]v1alpha1.TalosMachine, len(now.Items)), []int{}
+	for i := range now.Items {
+		if m := known[revisionOf(&now.Items[i])]; m != nil {
+			all[i] = *m
+		} else {
+			misses = append(misses, i)
+		}
 	}
-	return out, err
+	if len(misses) > maxCacheMisses {
+		return r.transfer(ctx, in)
+	}
+	for _, i := range misses { // Decisions require all machines at one resource version.
+		is := &now.Items[i]
+		found, err := r.transfer(ctx, client.InNamespace(is.GetNamespace()), client.MatchingFields{metav1.ObjectNameField: is.GetName()},
+			&client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: now.ResourceVersion, ResourceVersionMatch: metav1.ResourceVersionMatchExact}})
+		if err != nil {
+			return nil, err
+		}
+		if len(found) != 1 || revisionOf(&found[0]) != revisionOf(is) {
+			return nil, fmt.Errorf("cannot read TalosMachine %q at resource version %s", is.GetName(), now.ResourceVersion)
+		}
+		all[i] = found[0]
+	}
+	return all, nil
+}
+
+// collectCached adds the cached machines to a map by revision.
+func (r *reader) collectCached(ctx context.Context, in client.InNamespace, into map[revision]*v1alpha1.TalosMachine) {
+	l := &v1alpha1.TalosMachineList{}
+	_ = r.cached.List(ctx, l, in, client.UnsafeDisableDeepCopy) // Missing machines are read from the API server.
+	for i := range l.Items {
+		into[revisionOf(&l.Items[i])] = &l.Items[i]
+	}
+}
+
+// transfer lists complete machine objects from the API server.
+func (r *reader) transfer(ctx context.Context, opts ...client.ListOption) ([]v1alpha1.TalosMachine, error) {
+	l := &v1alpha1.TalosMachineList{}
+	err := r.Reader.List(ctx, l, opts...)
+	for i := range l.Items {
+		l.Items[i].ManagedFields = nil
+	}
+	return l.Items, err
 }

@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -21,121 +20,88 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// server has one machine in each of two namespaces, whose hostnames say how often it was written.
-type server struct {
-	client.WithWatch
-
-	mu             sync.Mutex
-	writes, reads  int
-	begun, goesOn  chan struct{}
-	err            error
-	selectedByHand int
-	annotations    map[string]string
-}
-
-func newServer() *server {
-	return &server{begun: make(chan struct{}, 100), goesOn: make(chan struct{}), annotations: map[string]string{"is": "shared"}}
-}
-
-func (s *server) write() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.writes++
-	return s.writes
-}
-
-// List is slow: it answers with what was there when it began.
-func (s *server) List(ctx context.Context, l client.ObjectList, opts ...client.ListOption) error {
-	s.mu.Lock()
-	s.reads++
-	version, err := s.writes, s.err
-	s.mu.Unlock()
-	if len(opts) > 0 {
-		s.selectedByHand++
-		return err
-	}
-	s.begun <- struct{}{}
-	select {
-	case <-s.goesOn:
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-	for _, namespace := range []string{"a", "b"} {
-		m := v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "w-1", Generation: int64(version)}}
-		m.Annotations = s.annotations
-		l.(*v1alpha1.TalosMachineList).Items = append(l.(*v1alpha1.TalosMachineList).Items, m)
-	}
-	return err
-}
-
-// TestResultIsNeverOlderThanRequest: whoever asks while a read is under way waits for the next one, and all who do share that.
 func TestResultIsNeverOlderThanRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newServer()
-		r := newReader(s, none)
-		ask := func(atLeast int) {
-			go func() {
-				l := &v1alpha1.TalosMachineList{}
-				if err := r.List(t.Context(), l); err != nil || len(l.Items) != 2 || int(l.Items[0].GetGeneration()) < atLeast {
-					t.Errorf("%v; asked after write %d, got %+v", err, atLeast, l.Items)
-				}
-			}()
+		var r Reads[string, int64]
+		var writes, reads atomic.Int64
+		goOn := make(chan struct{})
+		ask := func(atLeast int64) {
+			got, err := r.Next(t.Context(), "", func(context.Context) (int64, error) {
+				reads.Add(1)
+				defer func() { <-goOn }()
+				return writes.Load(), nil
+			})
+			if err != nil || got < atLeast {
+				t.Errorf("asked after write %d: got %d, %v", atLeast, got, err)
+			}
 		}
-		ask(s.write())
+		go ask(writes.Add(1))
 		synctest.Wait() // The first read has begun.
-		written := s.write()
+		written := writes.Add(1)
 		for range 20 {
-			ask(written)
+			go ask(written)
 		}
 		synctest.Wait()
-		close(s.goesOn)
-		synctest.Wait()
-		if s.reads != 2 || len(r.reads.next) > 0 {
-			t.Errorf("21 questions took %d reads, want 2; still under way: %v", s.reads, r.reads.next)
+		close(goOn)
+		if synctest.Wait(); reads.Load() != 2 || len(r.next) > 0 {
+			t.Errorf("21 requests took %d reads, want 2; still running: %v", reads.Load(), r.next)
 		}
 	})
 }
 
-// TestSharedReadsAreIsolated: each namespace gets its own, and nobody sees what another one writes into its answer.
-func TestSharedReadsAreIsolated(t *testing.T) {
-	s := newServer()
-	close(s.goesOn)
-	r := newReader(s, none)
-	l := &v1alpha1.TalosMachineList{}
-	if err := r.List(t.Context(), l, client.InNamespace("b")); err != nil || len(l.Items) != 1 || l.Items[0].GetNamespace() != "b" {
-		t.Fatalf("%v; got %+v", err, l.Items)
-	}
-	l.Items[0].Annotations["is"] = "mine"
-	if s.annotations["is"] != "shared" {
-		t.Error("what one caller changed was changed for all")
-	}
-	if err := r.List(t.Context(), l, client.MatchingLabelsSelector{Selector: labels.Everything()}); err != nil || s.selectedByHand != 1 {
-		t.Errorf("%v; a selection was not left to the API server", err)
-	}
+func TestCanceledCallerDoesNotEndSharedRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var r Reads[string, bool]
+		goOn, boom := make(chan struct{}), errors.New("boom")
+		read := func(ctx context.Context) (bool, error) { <-goOn; return false, errors.Join(ctx.Err(), boom) }
+		canceled, cancel := context.WithCancel(t.Context())
+		cancel()
+		for range 2 { // The second read has not begun.
+			if _, err := r.Next(canceled, "", read); !errors.Is(err, context.Canceled) {
+				t.Errorf("the canceled caller got %v", err)
+			}
+			synctest.Wait()
+		}
+		time.AfterFunc(time.Second, func() { close(goOn) })
+		if _, err := r.Next(t.Context(), "", read); !errors.Is(err, boom) || errors.Is(err, context.Canceled) {
+			t.Errorf("got %v, want %v", err, boom)
+		}
+	})
 }
 
-// TestFailedReadFailsAllCallers, and a caller that gives up ends nobody else's.
-func TestFailedReadFailsAllCallers(t *testing.T) {
-	s := newServer()
-	r := newReader(s, none)
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if err := r.List(ctx, &v1alpha1.TalosMachineList{}); !errors.Is(err, context.Canceled) {
-		t.Errorf("who gave up got %v", err)
-	}
-	<-s.begun
-	s.mu.Lock()
-	s.err = errors.New("boom")
-	s.mu.Unlock()
-	close(s.goesOn)
-	ctx, cancel = context.WithTimeout(t.Context(), 10*time.Second)
-	defer cancel()
-	if err := r.List(ctx, &v1alpha1.TalosMachineList{}); !errors.Is(err, s.err) {
-		t.Errorf("got %v, want %v", err, s.err)
-	}
+// sharing is a cache that returns its own objects.
+type sharing struct {
+	client.Reader
+
+	machines []v1alpha1.TalosMachine
 }
 
-func none(context.Context) client.Reader { return nil }
+func (s sharing) List(_ context.Context, l client.ObjectList, _ ...client.ListOption) error {
+	l.(*v1alpha1.TalosMachineList).Items = s.machines
+	return nil
+}
+
+func TestListReturnsCopiesOfOneNamespace(t *testing.T) {
+	own, foreign := machine("w-1", "uid-1"), machine("w-2", "uid-2")
+	own.Annotations, foreign.Namespace = map[string]string{"is": "shared"}, "other"
+	onlyNamespace := func(ctx context.Context, c client.WithWatch, l client.ObjectList, opts ...client.ListOption) error {
+		if (&client.ListOptions{}).ApplyOptions(opts).Namespace == "" {
+			return errors.New("all namespaces were listed")
+		}
+		return c.List(ctx, l, opts...)
+	}
+	server := newAPI(t, interceptor.Funcs{List: onlyNamespace}, own, foreign)
+	r, l := &reader{Reader: server, cached: sharing{machines: []v1alpha1.TalosMachine{*own, *foreign}}}, &v1alpha1.TalosMachineList{}
+	if err := r.List(t.Context(), l, client.InNamespace(own.Namespace)); err != nil || len(l.Items) != 1 {
+		t.Fatalf("%v; got %d machines, want 1", err, len(l.Items))
+	}
+	if l.Items[0].Annotations["is"] = "mine"; own.Annotations["is"] != "shared" {
+		t.Error("a caller has modified the cache")
+	}
+	if err := r.List(t.Context(), l, client.InNamespace(own.Namespace), client.HasLabels{"x"}); err != nil || len(l.Items) > 0 {
+		t.Errorf("%v; the selector was ignored", err)
+	}
+}
 
 // TestReadsMatchAPIServer: what is read is what the API server has, whatever the cache has. What both have is not sent again.
 func TestReadsMatchAPIServer(t *testing.T) {
@@ -174,7 +140,7 @@ func TestReadsMatchAPIServer(t *testing.T) {
 			server := newAPI(
 				t,
 				interceptor.Funcs{List: func(ctx context.Context, c client.WithWatch, l client.ObjectList, opts ...client.ListOption) error {
-					if _, full := l.(*v1alpha1.TalosMachineList); full && len(opts) > 0 {
+					if _, full := l.(*v1alpha1.TalosMachineList); full && len(opts) > 1 {
 						one++
 					} else if full {
 						whole++
@@ -200,7 +166,7 @@ func TestReadsMatchAPIServer(t *testing.T) {
 				t.Fatal(err)
 			}
 			one, whole = 0, 0
-			r, got := newReader(server, func(context.Context) client.Reader { return cached }), &v1alpha1.TalosMachineList{}
+			r, got := &reader{Reader: server, cached: cached}, &v1alpha1.TalosMachineList{}
 			if err := r.List(t.Context(), got); err != nil {
 				t.Fatal(err)
 			}
@@ -215,23 +181,6 @@ func TestReadsMatchAPIServer(t *testing.T) {
 				t.Errorf("-want, +got:\n%s", diff)
 			}
 		})
-	}
-}
-
-func TestSmallNamespaceIsListedOnItsOwn(t *testing.T) {
-	own, foreign := machine("w-1", "uid-1"), machine("w-2", "uid-2")
-	foreign.SetNamespace("other")
-	cached := newAPI(t, interceptor.Funcs{}, foreign) // It has not seen the machine yet.
-	onlyNamespace := func(ctx context.Context, c client.WithWatch, l client.ObjectList, opts ...client.ListOption) error {
-		if (&client.ListOptions{}).ApplyOptions(opts).Namespace == "" {
-			return errors.New("all namespaces were listed")
-		}
-		return c.List(ctx, l, opts...)
-	}
-	r := newReader(newAPI(t, interceptor.Funcs{List: onlyNamespace}, own, foreign), func(context.Context) client.Reader { return cached })
-	got := &v1alpha1.TalosMachineList{}
-	if err := r.List(t.Context(), got, client.InNamespace(own.GetNamespace())); err != nil || len(got.Items) != 1 {
-		t.Errorf("%v; got %d machines, want 1", err, len(got.Items))
 	}
 }
 
@@ -253,7 +202,7 @@ func TestCacheRunsAhead(t *testing.T) {
 		}
 		return err
 	}
-	r := newReader(interceptor.NewClient(cached, interceptor.Funcs{List: slow}), func(context.Context) client.Reader { return cached })
+	r := &reader{Reader: interceptor.NewClient(cached, interceptor.Funcs{List: slow}), cached: cached}
 	got := &v1alpha1.TalosMachineList{}
 	if err := r.List(t.Context(), got); err != nil || len(got.Items) != len(all) || len(got.Items[0].Labels) > 0 {
 		t.Errorf("%v; got %d machines, want %d as they were listed", err, len(got.Items), len(all))

@@ -33,6 +33,7 @@ import (
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	"k8s.io/client-go/kubernetes"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/rest"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/record"
 	testclock "k8s.io/utils/clock/testing"
@@ -271,7 +272,7 @@ func (w *world) start() {
 	o := product.Options(w.t, time.Minute)
 	o.Clock, o.ManagementCA = w.clock, w.managementCA
 	in := entrance{w: w, connect: connect.New(w.Client, o.Pool, w.clock)}
-	in.survey = survey.NewWith(w.Client, surveys(in), w.clock)
+	in.survey = survey.NewWith(w.Client, survey.Index(w.Client, d), surveys(in), w.clock)
 	w.must(controller.SetupWith(d, o, controller.NewDependencies(d, o, in.connect, in.survey, in.machines)))
 	w.must(webhook.Setup(d, w.Client))
 	w.hooks = d.server.WebhookMux()
@@ -503,3 +504,5 @@ func (w *world) review(path string, of *admissionv1.AdmissionRequest) error {
 	}
 	return nil
 }
+
+func (access) RESTConfig() (*rest.Config, error) { return kit.RESTConfig(nil), nil }

@@ -14,7 +14,7 @@ const clientPackage = "sigs.k8s.io/controller-runtime/pkg/client"
 
 // cached are the functions that are given a cached reader, and why that is right.
 var cached = map[string]string{
-	"internal/survey.Cache.UseReader":            "overviews are for status only, and each looks at every TalosMachine there is",
+	"internal/survey.Surveyor.readCluster":       "only Cache.readObjects passes a cache, and its facts have the source Cache",
 	"internal/survey.Index":                      "it finds twins for status, and for a first judgement at admission",
 	"internal/webhook.newCacheOnlyValidator":     "what it refuses is judged again, and controllers look before they send anything",
 	"internal/survey.FromStatus":                 "people are told in advance what they would be told, and nothing is done",

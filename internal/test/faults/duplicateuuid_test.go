@@ -31,7 +31,7 @@ func taken(w *world) {
 	w.ready("cp-1")
 	cp1, err := w.machine(context.Background(), "cp-1")
 	must(w.t, err)
-	f, err := survey.NewWith(w, nil, clock.RealClock{}).Objects(context.Background(), types.NamespacedName{
+	f, err := survey.NewWith(w, nil, nil, clock.RealClock{}).Objects(context.Background(), types.NamespacedName{
 		Namespace: namespace, Name: clusterName,
 	})
 	must(w.t, err)

@@ -1,6 +1,7 @@
 package kit
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -47,4 +48,14 @@ func FakeIndexed(t *testing.T) client.WithWatch {
 // FakeClock is after any time that the fake API server takes from the real clock, such as that of a deletion.
 func FakeClock() *testclock.FakeClock {
 	return testclock.NewFakeClock(time.Date(2126, 1, 2, 3, 4, 5, 0, time.UTC))
+}
+
+// Unindexed is a survey.CachedReader that returns all TalosMachines for any key.
+type Unindexed struct{ client.Reader }
+
+// Find lists all TalosMachines.
+func (u Unindexed) Find(ctx context.Context, _ ...string) ([]v1alpha1.TalosMachine, error) {
+	l := &v1alpha1.TalosMachineList{}
+	err := u.List(ctx, l)
+	return l.Items, err
 }

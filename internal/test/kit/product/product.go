@@ -58,9 +58,7 @@ func Manager(t *testing.T, api *rest.Config, change ...func(*ctrl.Options)) ctrl
 	}
 	mgr, err := ctrl.NewManager(api, o)
 	must(t, err)
-	mgr, err = consistent.Manager(mgr)
-	must(t, err)
-	return mgr
+	return consistent.Manager(mgr)
 }
 
 // Start the controllers, and the webhooks if there is a place for them, until they are stopped.
