@@ -32,7 +32,7 @@ DEMO_SHORT     = $(or $(SHORT),$(if $(FULL)$(filter --only% --short,$(DEMO_FLAGS
 GENERATED      = apis package $(patsubst %,docs/reference/%.md,api conditions ichorctl metrics provider-flags rules) examples/gitops go.mod go.sum
 TEST_TIMEOUT  ?= 45m
 TEST_PARALLEL ?= 2
-BENCH_SIZES   ?= $(if $(SHORT),500,100$(comma)1000$(comma)5000$(comma)10000)
+BENCH_SIZES   ?= $(if $(SHORT),500,100$(comma)1000$(comma)5000)
 comma         := ,
 SEED          ?= 0
 MINUTES       ?= 10
@@ -144,9 +144,13 @@ compat: ## Check the documented interfaces of the latest release, and the stored
 	@CGO_ENABLED=0 $(GO) test -trimpath -count=1 -timeout $(TEST_TIMEOUT) ./internal/test/releases -compat
 
 .PHONY: bench
-bench: build tools ## Measure resource usage and latency with up to 10,000 machines and 500 clusters (three hours); SHORT=1 takes 5 minutes
+bench: build tools ## Measure resource usage and latency with up to 5,000 machines and 500 clusters (three hours); SHORT=1 takes 5 minutes
 	@bin/lab bench --sizes=$(BENCH_SIZES) $(if $(SHORT),--part=rest --settle=30s --window=1m) $(BENCH_FLAGS)
 	@$(if $(SHORT)$(filter --part%,$(BENCH_FLAGS)),,bin/lab e2e --part=times)
+
+.PHONY: bench-jobs
+bench-jobs: build tools ## Measure how much time the product adds to each job (one hour); see JOBS_FLAGS=--help
+	@bin/lab jobs $(JOBS_FLAGS)
 
 .PHONY: soak
 soak: build tools ## Run random requests and faults for MINUTES, starting at SEED (0 is random); prints the seed and minimizes failures

@@ -16,7 +16,7 @@ import (
 func addBench(app *kingpin.Application, bin string) command {
 	c := app.Command("bench", "Measure the provider's resource usage and latency, and print tables.")
 	o := bench.Options{Scale: scale, Bin: bin, Out: os.Stdout}
-	sizes := c.Flag("sizes", "Comma-separated numbers of machines to measure.").Default("100,1000,5000,10000").String()
+	sizes := c.Flag("sizes", "Comma-separated numbers of machines to measure.").Default("100,1000,5000").String()
 	clusters := c.Flag("clusters", "Comma-separated numbers of clusters for the part fleet.").Default("10,100,500").String()
 	c.Flag("part", "Benchmark to run: "+strings.Join(bench.Parts(), ", ")+". May be repeated. Default: all.").
 		EnumsVar(&o.Parts, bench.Parts()...)

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -27,7 +26,7 @@ const patience = 5 * time.Minute
 // A Part selects the steps to run.
 type Part string
 
-// Whole runs every check. Short runs the most common tasks. Times measures claims of several sizes. Practice only installs the release,
+// Whole runs every check. Short runs the most common tasks. Times measures the composition of a large claim. Practice only installs the release,
 // and keeps the lab running for a user. Class creates machines on demand from a TalosMachineClass. Recovery replaces a failed control
 // plane as the manual describes.
 const (
@@ -41,6 +40,8 @@ const (
 	Domains Part = "domains"
 	// Volumes edits a class under a StatefulSet with local volumes.
 	Volumes Part = "volumes"
+	// Jobs measures the tasks of a user.
+	Jobs Part = "jobs"
 	// Edits reverts and repeats random edits of a topology.
 	Edits Part = "edits"
 	// Upgrade and UpgradeClass upgrade from the previous release during a removal, with listed machines and with VMs.
@@ -53,7 +54,7 @@ func (p Part) UsesVMs() bool {
 	return p == Class || p == Platform || p == Domains || p == Volumes || p == UpgradeClass || p == Edits
 }
 
-// Machines returns the number of unconfigured machines that a part needs: the examples plus spares, or the largest claim.
+// Machines returns the number of unconfigured machines that a part needs: the examples plus spares.
 func Machines(part Part) int {
 	if part.UsesVMs() {
 		return 0
@@ -61,7 +62,7 @@ func Machines(part Part) int {
 	if part == Short || part == Practice || part == Recovery || part == Upgrade {
 		return 6
 	}
-	return slices.Max(sizes)
+	return 16
 }
 
 // An E2E is one run of the story on one lab.
@@ -90,6 +91,8 @@ type Options struct {
 	Skip []string
 	// Seeds are the campaigns of the Edits part.
 	Seeds []uint64
+	// Jobs configures the Jobs part.
+	Jobs JobOptions
 	// Out gets what is told.
 	Out io.Writer
 }
@@ -120,6 +123,8 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 	switch o.Part {
 	case Class:
 		err = e.runClass(ctx, o.Skip)
+	case Jobs:
+		err = e.runJobs(ctx, o.Jobs)
 	case Edits:
 		err = e.runEdits(ctx, o.Seeds)
 	case Volumes:

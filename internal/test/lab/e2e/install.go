@@ -36,10 +36,10 @@ const (
 	poll, wait = 5 * time.Second, 3 * time.Second
 )
 
-// environment is what a DeploymentRuntimeConfig would set. The Class part measures waits, so it keeps the provider's default intervals.
+// environment is what a DeploymentRuntimeConfig would set. The parts that measure waits keep the default intervals.
 func environment(part Part) map[string]func(netip.Addr) []string {
 	var intervals []string
-	if part != Class {
+	if part != Class && part != Jobs {
 		intervals = []string{"PROVIDER_ICHOR_POLL=" + poll.String(), "PROVIDER_ICHOR_WAIT=" + wait.String()}
 	}
 	return map[string]func(netip.Addr) []string{

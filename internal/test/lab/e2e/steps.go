@@ -56,7 +56,6 @@ func (e *E2E) steps() []step {
 		recovery("a control plane loses power, and the cluster names it", e.losePower),
 		recovery("after one edit from the manual, etcd has three healthy voters again", e.replaceFailed),
 		recovery("accepting the unwiped disk completes the removal", e.finishRecovery),
-		measure("claim latencies are measured with 5, 9 and 16 machines", e.timed),
 		measure("a claim with 200 machines is composed and deleted, and Crossplane's circuit breaker closes in time", e.composed),
 	}
 }
