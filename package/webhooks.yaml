@@ -9,7 +9,7 @@ webhooks:
     admissionReviewVersions: [v1]
     sideEffects: None
     failurePolicy: Fail
-    timeoutSeconds: 30 # Counting the control plane nodes requires an uncached list of up to ten thousand machines.
+    timeoutSeconds: 30 # Counting the control plane nodes requires an uncached list of up to 5,000 machines.
     clientConfig:
       service: {name: provider-ichor, namespace: crossplane-system, path: /validate-ichor-maesh-dev-v1alpha1-talosmachine}
     rules:

@@ -112,8 +112,7 @@ func shardOf(f *options) (shard.Shard, error) {
 }
 
 // restConfig returns the client configuration for the management cluster. It disables client-side rate limiting and relies on API
-// Priority and Fairness. A fixed client limit would delay the lock renewals of a
-// thousand clusters.
+// Priority and Fairness. A fixed client limit would delay the lock renewals of a thousand clusters.
 func restConfig(f *options) (*rest.Config, error) {
 	cfg, err := ctrl.GetConfig()
 	if f.kubeconfig != "" {

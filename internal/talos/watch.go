@@ -152,7 +152,7 @@ func (f *machineWatch) start(ctx context.Context, machine cosiv1alpha1.StateClie
 }
 
 // receiveNext receives one message and starts a new goroutine for the next message. Decoding doubles the stack size, and the runtime
-// never shrinks the stack of a goroutine that blocks this deep in gRPC. With 10,000 machines, a loop would use 80 MB more memory.
+// never shrinks the stack of a goroutine that blocks this deep in gRPC. A loop would use 8 KB more memory for each machine.
 func (f *machineWatch) receiveNext(events cosiv1alpha1.State_WatchClient) {
 	next, err := events.Recv()
 	if err == nil {

@@ -119,7 +119,7 @@ func (v *machineValidator) ValidateDelete(ctx context.Context, m *v1alpha1.Talos
 }
 
 // readDeleteFacts reads the facts that are needed to validate a deletion. A worker does not affect quorum, so the other machines are not
-// read. Reading ten thousand machines would exceed the webhook timeout and block all deletions.
+// read. Reading thousands of machines could exceed the webhook timeout and block all deletions.
 func (v *machineValidator) readDeleteFacts(
 	ctx context.Context,
 	cluster types.NamespacedName,

@@ -62,7 +62,7 @@ func (b *bench) found(ctx context.Context, is cluster) error {
 	p.Endpoint = is.endpoint
 	p.ControlPlane.Count = len(is.controlPlanes)
 	p.Versions.Talos, p.Versions.Kubernetes = talosVersion, kubernetesVersion
-	p.Network = &v1alpha1.ClusterNetwork{CNI: "none"} // A pod on each of ten thousand nodes would keep both cores busy.
+	p.Network = &v1alpha1.ClusterNetwork{CNI: "none"} // A pod on each of thousands of nodes would keep both cores busy.
 	p.ConfigPatches = []v1alpha1.ClusterConfigPatch{{ConfigPatch: v1alpha1.ConfigPatch{Inline: "cluster: {proxy: {disabled: true}}"}}}
 	c.Spec.WriteConnectionSecretToReference = &xpv2.LocalSecretReference{Name: is.name + "-connection"}
 	if err := b.kube.Create(ctx, c); err != nil {
