@@ -3,11 +3,10 @@ package survey
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"slices"
 	"time"
 
-	"k8s.io/apimachinery/pkg/types"
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/resourceversion"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -20,42 +19,61 @@ import (
 // A survey checks the cache at the interval catchUpPoll, and fails if the cache is still behind after catchUpBudget.
 const catchUpPoll, catchUpBudget = 20 * time.Millisecond, 10 * time.Second
 
-// foreignClaimants returns the TalosMachines of other namespaces that may claim a machine of the cluster.
-//
-// It reads the cache once that has the current claims of the members. One watch delivers the changes of all TalosMachines in order, so the
-// cache then has every earlier claim. Of two TalosMachines that claim one machine, at least the later one therefore finds the other.
-func foreignClaimants(
-	ctx context.Context, cached CachedReader, cluster types.NamespacedName, members []*v1alpha1.TalosMachine,
-) (found []v1alpha1.TalosMachine, err error) {
-	err = wait.PollUntilContextTimeout(ctx, catchUpPoll, catchUpBudget, true, func(ctx context.Context) (_ bool, err error) {
-		if found, err = cached.Find(ctx, clusterKey(cluster)); err != nil || !hasClaims(found, members) {
-			return false, err
+// awaitCache waits until the cache has the last write of the members. One watch delivers the changes of all TalosMachines in order, so the
+// cache then has every claim that was made before that write.
+func (s *Surveyor) awaitCache(ctx context.Context, members []*v1alpha1.TalosMachine) error {
+	err := wait.PollUntilContextTimeout(ctx, catchUpPoll, catchUpBudget, true, func(ctx context.Context) (bool, error) {
+		if len(members) == 0 {
+			return true, nil
 		}
-		found, err = cached.Find(ctx, claimKeys(members)...)
-		return true, err
+		last, m := slices.MaxFunc(members, byVersion), &v1alpha1.TalosMachine{}
+		if err := s.cache.reader.Get(ctx, client.ObjectKeyFromObject(last), m); !kerrors.IsNotFound(err) {
+			return err == nil && byVersion(m, last) >= 0, err
+		}
+		err := s.reader.Get(ctx, client.ObjectKeyFromObject(last), m)
+		if kerrors.IsNotFound(err) { // The cache will never have it again.
+			members = slices.DeleteFunc(slices.Clone(members), func(other *v1alpha1.TalosMachine) bool { return other == last })
+		}
+		return false, client.IgnoreNotFound(err)
 	})
 	if err != nil {
-		return nil, fmt.Errorf("cannot check for duplicates, because the cached TalosMachines are not current: %w", err)
+		return fmt.Errorf("cannot check for duplicates, because the cached TalosMachines are not current: %w", err)
 	}
-	return slices.DeleteFunc(found, func(m v1alpha1.TalosMachine) bool { return m.GetNamespace() == cluster.Namespace }), nil
+	return nil
 }
 
-// hasClaims reports whether the cache has the claim of each member, or a later one. A member in deletion may have left the cache already.
-func hasClaims(cached []v1alpha1.TalosMachine, members []*v1alpha1.TalosMachine) bool {
-	byKey := make(map[types.NamespacedName]*v1alpha1.TalosMachine, len(cached))
-	for i := range cached {
-		byKey[client.ObjectKeyFromObject(&cached[i])] = &cached[i]
+// byVersion orders machines by their last write. If the order is unknown, a counts as older.
+func byVersion(a, b *v1alpha1.TalosMachine) int {
+	order, err := resourceversion.CompareResourceVersion(a.GetResourceVersion(), b.GetResourceVersion())
+	if err != nil {
+		return -1
 	}
-	return !slices.ContainsFunc(members, func(m *v1alpha1.TalosMachine) bool {
-		c := byKey[client.ObjectKeyFromObject(m)]
-		if c == nil {
-			return m.GetDeletionTimestamp() == nil
+	return order
+}
+
+// foreignClaimants returns the cached TalosMachines of other namespaces that may have one of the claim keys.
+func (s *Surveyor) foreignClaimants(ctx context.Context, namespace string, keys []string) ([]v1alpha1.TalosMachine, error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	found, err := s.cache.reader.Find(ctx, keys...)
+	return slices.DeleteFunc(found, func(m v1alpha1.TalosMachine) bool { return m.GetNamespace() == namespace }), err
+}
+
+// addClaimsOfLiveUUIDs adds the claims of other namespaces for the UUIDs that unpinned machines have just reported.
+func (s *Surveyor) addClaimsOfLiveUUIDs(ctx context.Context, o *objects) error {
+	var keys []string
+	for i, c := range o.liveClaims() {
+		if c.Qualified != o.claims[i].Qualified {
+			keys = append(keys, c.Keys()...)
 		}
-		order, err := resourceversion.CompareResourceVersion(c.GetResourceVersion(), m.GetResourceVersion())
-		isCurrent := err == nil && order >= 0
-		return !isCurrent && (c.GetUID() != m.GetUID() || c.GetGeneration() != m.GetGeneration() ||
-			!reflect.DeepEqual(identify.Claim(c), identify.Claim(m)))
-	})
+	}
+	found, err := s.foreignClaimants(ctx, o.name.Namespace, keys)
+	o.claims = slices.Clip(o.claims) // Other callers share the array.
+	for i := range found {
+		o.claims = append(o.claims, identify.Claim(&found[i]))
+	}
+	return err
 }
 
 func claimKeys(machines []*v1alpha1.TalosMachine) (keys []string) {

@@ -68,6 +68,17 @@ func TestBlockingDuplicateClaims(t *testing.T) {
 	}
 }
 
+func TestLiveUUIDIsClaimedElsewhere(t *testing.T) {
+	mine := machineObject("cp-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.UUID = "" })
+	twin := machineObject("twin", inNamespace("elsewhere"), func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.UUID = "uuid-cp-1" })
+	server := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(cluster(), mine, twin).Build()
+	access := &fakeAccess{configured: threeMembers(), kubeErr: errors.New("no API server")}
+	f, err := NewWith(server, indexed(t, mine, twin), access, clock.RealClock{}).Cluster(t.Context(), home, "uid-cp-1")
+	if m, _ := f.Machine("uid-cp-1"); err != nil || !cmp.Equal(m.SameMachine, []string{"elsewhere/twin"}) {
+		t.Errorf("got the duplicates %q and the error %v, want elsewhere/twin", m.SameMachine, err)
+	}
+}
+
 // A catchingUp cache has the first state until its time has come.
 type catchingUp struct {
 	CachedReader
@@ -83,6 +94,13 @@ func (c catchingUp) Find(ctx context.Context, keys ...string) ([]v1alpha1.TalosM
 	return c.current.Find(ctx, keys...)
 }
 
+func (c catchingUp) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
+	if time.Now().Before(c.at) {
+		return c.CachedReader.Get(ctx, key, o, opts...)
+	}
+	return c.current.Get(ctx, key, o, opts...)
+}
+
 func TestSurveyFindsEarlierClaimsWithoutListingOtherNamespaces(t *testing.T) {
 	version := func(v string) func(*v1alpha1.TalosMachine) {
 		return func(m *v1alpha1.TalosMachine) { m.ResourceVersion = v }
@@ -92,14 +110,15 @@ func TestSurveyFindsEarlierClaimsWithoutListingOtherNamespaces(t *testing.T) {
 	for name, tc := range map[string]struct {
 		cached []client.Object
 		lag    time.Duration
+		// isNewestGone adds a member to the list, which is deleted immediately afterward.
+		isNewestGone bool
 		// want is nil if the survey must fail.
 		want []string
 	}{
 		"NewMachine":     {lag: time.Second, want: []string{"elsewhere/twin"}},
 		"ChangedAddress": {cached: []client.Object{machineObject("cp-1", version("9"))}, lag: time.Second, want: []string{"elsewhere/twin"}},
-		"OnlyStatusLags": {
-			cached: []client.Object{machineObject("cp-1", moved, version("10")), twin}, lag: time.Hour, want: []string{"elsewhere/twin"},
-		},
+		"LaterStatus":    {cached: []client.Object{machineObject("cp-1", moved, version("10"))}, lag: time.Second, want: []string{"elsewhere/twin"}},
+		"DeletedMember":  {cached: []client.Object{mine, twin}, lag: time.Hour, isNewestGone: true, want: []string{"elsewhere/twin"}},
 		"StuckCache": {cached: []client.Object{machineObject("cp-1", version("9"))}, lag: time.Hour},
 	} {
 		server := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(cluster(), mine, twin).WithInterceptorFuncs(interceptor.Funcs{
@@ -107,7 +126,11 @@ func TestSurveyFindsEarlierClaimsWithoutListingOtherNamespaces(t *testing.T) {
 				if (&client.ListOptions{}).ApplyOptions(opts).Namespace == "" {
 					return errors.New("all namespaces were listed")
 				}
-				return c.List(ctx, l, opts...)
+				err := c.List(ctx, l, opts...)
+				if machines, ok := l.(*v1alpha1.TalosMachineList); ok && tc.isNewestGone {
+					machines.Items = append(machines.Items, *machineObject("cp-2", version("13")))
+				}
+				return err
 			},
 		}).Build()
 		synctest.Test(t, func(t *testing.T) {

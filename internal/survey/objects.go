@@ -46,9 +46,7 @@ type objects struct {
 	// declared and machines hold the same machines as API objects and as facts, sorted by name.
 	declared []*v1alpha1.TalosMachine
 	machines []facts.Machine
-	// others holds TalosMachines of other clusters that may be duplicates.
-	others []*v1alpha1.TalosMachine
-	// claims holds the claims of declared, followed by those of others.
+	// claims holds the claims of declared, followed by those of other clusters that may be duplicates.
 	claims []identity.Claim
 }
 
@@ -78,7 +76,10 @@ func (s *Surveyor) listObjects(ctx context.Context, name types.NamespacedName) (
 	if s.cache.reader == nil {
 		return o, o.add(members, local)
 	}
-	foreign, err := foreignClaimants(ctx, s.cache.reader, name, members)
+	if err := s.awaitCache(ctx, members); err != nil {
+		return nil, err
+	}
+	foreign, err := s.foreignClaimants(ctx, name.Namespace, claimKeys(members))
 	if err != nil {
 		return nil, err
 	}
@@ -121,27 +122,23 @@ func byName(a, b *v1alpha1.TalosMachine) int { return cmp.Compare(a.GetName(), b
 
 // add adds the TalosMachines of the cluster. Those of other clusters among the claimants may be duplicates.
 func (o *objects) add(members []*v1alpha1.TalosMachine, claimants ...[]v1alpha1.TalosMachine) error {
-	for _, machines := range claimants {
-		for i := range machines {
-			if m := &machines[i]; clusterOf(m) != o.name {
-				o.others = append(o.others, m)
-			}
-		}
-	}
 	o.declared = members
 	slices.SortFunc(o.declared, byName)
-	o.machines = make([]facts.Machine, 0, len(o.declared))
+	o.machines, o.claims = make([]facts.Machine, 0, len(members)), make([]identity.Claim, 0, len(members))
 	for _, m := range o.declared {
 		f, err := factsOf(m)
 		if err != nil {
 			return err
 		}
 		f.Install = installOf(m, &f, o.takenAt)
-		o.machines = append(o.machines, f)
+		o.machines, o.claims = append(o.machines, f), append(o.claims, identify.Claim(m))
 	}
-	o.claims = make([]identity.Claim, 0, len(o.declared)+len(o.others))
-	for _, m := range slices.Concat(o.declared, o.others) {
-		o.claims = append(o.claims, identify.Claim(m))
+	for _, machines := range claimants {
+		for i := range machines {
+			if m := &machines[i]; clusterOf(m) != o.name {
+				o.claims = append(o.claims, identify.Claim(m))
+			}
+		}
 	}
 	o.markDuplicates(o.claims)
 	o.markHostnames()
@@ -333,8 +330,8 @@ func holdsOf(m *v1alpha1.TalosMachine) []facts.Hold {
 	return holds
 }
 
-// claimObservedUUIDs makes each unpinned machine claim the UUID that it reported, and recomputes duplicates if any claim changed.
-func (o *objects) claimObservedUUIDs() {
+// liveClaims returns the claims, in which each unpinned machine claims the UUID that it has reported.
+func (o *objects) liveClaims() []identity.Claim {
 	claims := slices.Clone(o.claims)
 	for i := range o.machines {
 		if m := &o.machines[i]; m.UUID == "" && m.Live.IsKnown() {
@@ -342,7 +339,12 @@ func (o *objects) claimObservedUUIDs() {
 			claims[i].UUID, claims[i].Qualified = v1alpha1.PlainUUID(live.UUID), live.UUID
 		}
 	}
-	if !slices.EqualFunc(claims, o.claims, func(a, b identity.Claim) bool { return a.Qualified == b.Qualified }) {
+	return claims
+}
+
+// claimObservedUUIDs recomputes duplicates if a machine has reported another UUID than it claims.
+func (o *objects) claimObservedUUIDs() {
+	if claims := o.liveClaims(); !slices.EqualFunc(claims, o.claims, func(a, b identity.Claim) bool { return a.Qualified == b.Qualified }) {
 		o.markDuplicates(claims)
 	}
 }

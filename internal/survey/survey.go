@@ -11,7 +11,7 @@
 //	Cache.WithTarget        Cache    up to 10 s old, plus a live read of a worker target
 //	FromStatus              Status   status fields only
 //
-// A survey lists only the namespace of its cluster. See foreignClaimants for duplicates in other namespaces.
+// A survey lists only the namespace of its cluster. See awaitCache for duplicates in other namespaces.
 package survey
 
 import (
@@ -186,6 +186,9 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 
 	doubtful := o.possibleNameConflicts(nodes, asked, target)
 	etcd := o.recordResponses(slices.Concat(asked, doubtful), append(seen, queryMachines(ctx, access, doubtful, facts.Survey)...))
+	if err := s.addClaimsOfLiveUUIDs(ctx, o); err != nil {
+		return facts.Cluster{}, err
+	}
 	o.readTargetVolumes(ctx, access, target)
 	o.matchNodes(ctx, nodes, target)
 	o.matchDaemonSets(ctx, access, nodes, target, s.Settle)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"k8s.io/utils/clock"
@@ -64,7 +66,33 @@ func TestCachedValidator(t *testing.T) {
 	})
 }
 
-// TestWorkerDeleteListsNoMachines has an API server that takes too long to list machines, as it does with ten thousand.
+// unsynced is a cache that waits for its first list.
+type unsynced struct{}
+
+func (unsynced) Get(ctx context.Context, _ client.ObjectKey, _ client.Object, _ ...client.GetOption) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func (u unsynced) List(ctx context.Context, _ client.ObjectList, _ ...client.ListOption) error {
+	return u.Get(ctx, client.ObjectKey{}, nil)
+}
+
+func TestValidationDoesNotWaitForTheCache(t *testing.T) {
+	twin := newMachine("ns", "twin")
+	server := fake.NewClientBuilder().WithScheme(api.Scheme()).WithObjects(newCluster("ns", "prod", 1), twin).Build()
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		v := newMachineWebhook(survey.Index(unsynced{}, nowhere{}), server, survey.NewWith(server, nil, nil, clock.RealClock{}), validation.New(nil))
+		_, err := v.ValidateCreate(ctx, newMachine("ns", "m", func(m *v1alpha1.TalosMachine) { m.Spec = twin.Spec }))
+		if expectRules(t, err, []string{"ns/twin"}); ctx.Err() != nil {
+			t.Error("the request has timed out, so the API server admits the duplicate")
+		}
+	})
+}
+
+// TestWorkerDeleteListsNoMachines has an API server that takes too long to list machines, as it does with thousands.
 func TestWorkerDeleteListsNoMachines(t *testing.T) {
 	remove := func(m *v1alpha1.TalosMachine) error {
 		t.Helper()

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -15,8 +16,12 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
-// maxCacheMisses is the maximum number of machines that are read individually. With more, all machines are transferred.
-const maxCacheMisses = 50
+const (
+	// maxCacheMisses is the maximum number of machines that are read individually. With more, all machines are transferred.
+	maxCacheMisses = 50
+	// syncBudget is how long a read waits for a cache that is still being filled.
+	syncBudget = 100 * time.Millisecond
+)
 
 // Manager returns a manager whose uncached reader transfers only the TalosMachines that the cache does not have.
 func Manager(mgr manager.Manager) manager.Manager {
@@ -104,6 +109,8 @@ func (r *reader) listMachines(ctx context.Context, in client.InNamespace) ([]v1a
 
 // collectCached adds the cached machines to a map by revision.
 func (r *reader) collectCached(ctx context.Context, in client.InNamespace, into map[revision]*v1alpha1.TalosMachine) {
+	ctx, cancel := context.WithTimeout(ctx, syncBudget)
+	defer cancel()
 	l := &v1alpha1.TalosMachineList{}
 	_ = r.cached.List(ctx, l, in, client.UnsafeDisableDeepCopy) // Missing machines are read from the API server.
 	for i := range l.Items {

@@ -22,8 +22,8 @@ const (
 	// maxShortDelay is the longest requeue delay that keeps its priority. Consecutive steps and conflict retries use shorter delays.
 	maxShortDelay = 5 * time.Second
 
-	// laneWorkers is the maximum of concurrent reconciles in one lane. A namespace has four lanes, so it leaves workers for the others.
-	laneWorkers = DefaultConcurrency / 5
+	// One lane may use a fifth of the workers. A namespace has four lanes, so it leaves workers for the others.
+	laneDivisor = 5
 )
 
 // A lane holds the requests of one namespace that have one priority.
@@ -37,6 +37,7 @@ type queue struct {
 	priorityqueue.PriorityQueue[reconcile.Request]
 
 	limiter *Limiter
+	workers int
 	backoff workqueue.TypedRateLimiter[reconcile.Request]
 	kube    client.Client
 	kind    client.Object
@@ -49,6 +50,8 @@ type queue struct {
 	// due holds the time of the next reconcile of each object.
 	due  map[reconcile.Request]time.Time
 	busy map[lane]int
+	// background counts the running requests with a low priority.
+	background int
 	// parked holds the waiting requests of each full lane, in order.
 	parked map[lane][]reconcile.Request
 }
@@ -85,12 +88,27 @@ func (q *queue) Done(r reconcile.Request) {
 	q.PriorityQueue.Done(r)
 }
 
+// places returns how many more requests of a lane may run. Once low priorities use half of the workers, each of their lanes has only one
+// place, because an outage in a few namespaces would otherwise occupy all workers.
+func (q *queue) places(l lane) int {
+	if l.priority < 0 && q.background >= q.workers/2 {
+		return max(1-q.busy[l], 0)
+	}
+	return max(q.workers/laneDivisor, 1) - q.busy[l]
+}
+
+func (q *queue) count(l lane, delta int) {
+	if q.busy[l] += delta; l.priority < 0 {
+		q.background += delta
+	}
+}
+
 // enter counts a request as running in its lane, or parks it and returns false.
 func (q *queue) enter(r reconcile.Request, l lane) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.busy[l] < laneWorkers {
-		q.busy[l]++
+	if q.places(l) > 0 {
+		q.count(l, 1)
 		delete(q.due, r)
 		return true
 	}
@@ -100,12 +118,12 @@ func (q *queue) enter(r reconcile.Request, l lane) bool {
 	return false
 }
 
-// leave frees a place in a lane, and returns the first parked request to the queue.
+// leave frees a place in a lane, and returns the first parked requests to the queue.
 func (q *queue) leave(l lane) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.busy[l]--
-	n := min(1, len(q.parked[l]))
+	q.count(l, -1)
+	n := min(2, q.places(l), len(q.parked[l])) // Two let a lane grow again.
 	next := q.parked[l][:n]
 	if q.parked[l] = q.parked[l][n:]; q.busy[l] == 0 { // Requests that left with another priority did not pass on their places.
 		next = slices.Concat(next, q.parked[l])

@@ -59,6 +59,7 @@ func (p *Limiter) wait(ctx context.Context, priority int) (end func(), err error
 func (p *Limiter) Options(kube client.Client, kind client.Object, o controller.Options) controller.Options {
 	o.NewQueue = func(name string, backoff workqueue.TypedRateLimiter[reconcile.Request]) requests {
 		q := newQueue(p, name, backoff, kube, kind)
+		q.workers = cmp.Or(o.MaxConcurrentReconciles, DefaultConcurrency)
 		p.queues.Store(name, q)
 		return q
 	}

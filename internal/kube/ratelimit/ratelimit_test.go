@@ -323,6 +323,45 @@ func TestOneNamespaceCannotStarveAnother(t *testing.T) {
 	})
 }
 
+func TestOutageLeavesWorkersForChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := machines(0).start(t.Context(), New(clock.RealClock{}, 0))
+		defer q.ShutDown()
+		for _, namespace := range []string{"a", "b", "c"} {
+			addMachines(q, namespace, 500, BulkPriority)
+			addMachines(q, namespace, 500, lowPriority)
+		}
+		started := hang(t, q)
+		<-time.After(12 * time.Second)
+		addMachines(q, "other", 50, highPriority)
+		addMachines(q, "polled", 1, lowPriority)
+		if changes, polls := started("other"), started("polled"); changes != 50 || polls != 1 {
+			t.Errorf("%d of 50 deletes and %d of 1 polls started", changes, polls)
+		}
+		if <-time.After(5 * time.Minute); started("a")+started("b")+started("c") != 3000 {
+			t.Error("some parked requests have not started")
+		}
+	})
+}
+
+func TestFewWorkersAreSharedToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := New(clock.RealClock{}, 10).Options(machines(0), &v1alpha1.TalosMachine{}, controller.Options{MaxConcurrentReconciles: 10})
+		q := o.NewQueue("machines", nil).(priorityqueue.PriorityQueue[reconcile.Request])
+		defer q.ShutDown()
+		addMachines(q, "heavy", 1000, 0)
+		addMachines(q, "other", 1, 0)
+		var got []string
+		for range 3 {
+			r, _, _ := q.GetWithPriority()
+			got = append(got, r.Namespace)
+		}
+		if want := []string{"heavy", "heavy", "other"}; !slices.Equal(got, want) {
+			t.Errorf("got the order %q, want %q", got, want)
+		}
+	})
+}
+
 func TestPollsTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		q := machines(0).start(t.Context(), New(clock.RealClock{}, 0))

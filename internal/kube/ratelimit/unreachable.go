@@ -16,8 +16,7 @@ import (
 )
 
 // BulkPriority is the priority of the workers of a changed cluster. It is also the highest priority of an unreachable object without work
-// in progress, whose reconciles last until the connection times out. Both can be thousands of requests, so they share one priority, in
-// which namespaces take turns.
+// in progress, whose reconciles last until the connection times out. Both can be thousands of requests, so they share one priority.
 const BulkPriority = lowPriority + 1
 
 // isUnreachable reports whether the last reconcile of an object could not reach its machine or cluster.

@@ -36,7 +36,7 @@ func Path(elem ...string) string {
 func Controllers(poll time.Duration) controller.Options {
 	o := controller.Options{
 		Logger: logging.NewNopLogger(), PollInterval: poll,
-		MaxConcurrentReconciles: 8, Features: &feature.Flags{}, Gate: new(gate.Gate[schema.GroupVersionKind]),
+		MaxConcurrentReconciles: 40, Features: &feature.Flags{}, Gate: new(gate.Gate[schema.GroupVersionKind]),
 	}
 	o.Features.Enable(feature.EnableBetaManagementPolicies)
 	return o
