@@ -5,7 +5,6 @@ package preview
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,10 +15,6 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/compat"
-	"github.com/maesh/provider-ichor/internal/spec"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
-	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 	"github.com/maesh/provider-ichor/internal/validation"
 )
@@ -178,9 +173,9 @@ func (f *Files) selectForm(ctx context.Context, key types.NamespacedName, before
 
 // compareMachines returns the changes of all machines. Machines with identical changes are grouped.
 func compareMachines(ctx context.Context, before, after ClusterObjects, report validation.Report) ([]Change, error) {
-	all := []Change{}
+	all, compared := []Change{}, comparisons{}
 	for _, name := range machineNames(before, after) {
-		ofVM, c, err := changesOf(name, before, after)
+		ofVM, c, err := compared.changesOf(name, before, after)
 		if err = cmp.Or(ctx.Err(), err); err != nil {
 			return nil, fmt.Errorf("machine %q: %w", name, err)
 		}
@@ -210,7 +205,7 @@ func addChange(all []Change, machine string, c Change) []Change {
 }
 
 // changesOf returns the change of the VM of a machine, and the change of the machine. Either effect may be empty.
-func changesOf(name string, before, after ClusterObjects) (ofVM, ofMachine Change, err error) {
+func (all comparisons) changesOf(name string, before, after ClusterObjects) (ofVM, ofMachine Change, err error) {
 	ofVM = Change{Effect: after.vms[name].effect, Diff: after.vms[name].cause}
 	was := before.Machines[name]
 	if ofVM.Effect == "" && cancelsRemoval(name, before, after) {
@@ -218,7 +213,7 @@ func changesOf(name string, before, after ClusterObjects) (ofVM, ofMachine Chang
 	}
 	switch {
 	case ofVM.Effect == CreatesVM:
-		ofVM, err = changeOf(name, before, after)
+		ofVM, err = all.changeOf(name, before, after)
 		ofVM.Effect = CreatesVM
 	case ofVM.Effect == DeletesVM, ofVM.Effect == DeletesUnusedVM:
 	case was == nil && after.Machines[name] == nil: // The VM has no TalosMachine.
@@ -226,7 +221,7 @@ func changesOf(name string, before, after ClusterObjects) (ofVM, ofMachine Chang
 	case hasVM(was) && after.Cluster == nil && after.wiped[name]:
 		ofVM.Effect = DeletesVM
 	default:
-		if ofMachine, err = changeOf(name, before, after); after.vms[name].isSuperseded && ofMachine.Effect != Refused {
+		if ofMachine, err = all.changeOf(name, before, after); after.vms[name].isSuperseded && ofMachine.Effect != Refused {
 			ofMachine = Change{}
 		}
 	}
@@ -240,7 +235,7 @@ func cancelsRemoval(name string, before, after ClusterObjects) bool {
 }
 
 // changeOf returns the change of one machine. The effect is empty if the machine would not change.
-func changeOf(name string, before, after ClusterObjects) (Change, error) {
+func (all comparisons) changeOf(name string, before, after ClusterObjects) (Change, error) {
 	was, is := before.Machines[name], after.Machines[name]
 	switch {
 	case is == nil && after.wiped[name] && was.Spec.ForProvider.Approved:
@@ -254,7 +249,7 @@ func changeOf(name string, before, after ClusterObjects) (Change, error) {
 	case !was.Spec.ForProvider.Approved && is.Spec.ForProvider.Approved:
 		return Change{Effect: Approves}, nil
 	}
-	c, err := compareMachine(before.source(name), after.source(name))
+	c, err := all.compareMachine(before.source(name), after.source(name))
 	fields := changedMachineFields(was, is)
 	if c.Effect == "" && !equality.Semantic.DeepEqual(was.Spec.ForProvider.Node, is.Spec.ForProvider.Node) {
 		fields = append(fields, "node") // The provider sets some labels and taints on the Node directly.
@@ -279,104 +274,4 @@ func machineNames(d ...ClusterObjects) []string {
 		}
 	}
 	return slices.SortedFunc(maps.Keys(roles), func(a, b string) int { return cmp.Or(cmp.Compare(roles[a], roles[b]), cmp.Compare(a, b)) })
-}
-
-// compareMachine compares two versions of one machine. The effect is empty if the machine would not change.
-func compareMachine(from, to source) (Change, error) {
-	objects := ClusterObjects{Cluster: to.cluster, Machines: map[string]*v1alpha1.TalosMachine{"": to.machine}, ConfigMaps: to.configMaps}
-	if equality.Semantic.DeepEqual(from.cluster.Spec.ForProvider, to.cluster.Spec.ForProvider) &&
-		validation.IsSpecUnchanged(from.machine, to.machine) && objects.hasSameConfigMaps(from.configMaps) {
-		return Change{}, nil
-	}
-	hasUnknownChange := !from.hasSameUnreadPatches(to)
-	from, to = from.withoutUnreadOf(to), to.withoutUnreadOf(from)
-	change := Change{Effect: MayReboot}
-	change.Unread, change.Unavailable = describeUnread(from, to)
-	want, err := render(to)
-	if errors.Is(err, errUnread) && len(change.Unread)+len(change.Unavailable) == 0 {
-		change.Diff = "# The configuration is invalid with placeholders for secretVars, so it was not compared"
-	}
-	if err != nil {
-		return change, ignoreUnread(err)
-	}
-	have, err := render(from)
-	if err != nil {
-		change.Diff = "# The previous configuration cannot be rendered, so it was not compared"
-		return change, nil //nolint:nilerr // The change corrects the error.
-	}
-	is := machineconfig.Compare(want, have)
-	change.Diff, change.Restarted = is.Explained(), is.Restarts
-	if to.machine.Spec.ForProvider.Role == v1alpha1.RoleWorker { // A worker does not run the control plane components in its configuration.
-		change.Restarted = slices.DeleteFunc(change.Restarted, func(part string) bool {
-			return slices.Contains(machineconfig.ControlPlaneComponents, part)
-		})
-	}
-	switch refusal := refusedVolume(have, want); {
-	case refusal != "":
-		change.Effect, change.Diff = Refused, change.Diff+"\n# "+refusal
-	case is.NeedsReboot == machineconfig.Yes || !hasUnknownChange:
-		change.Effect = effectOf(is, change.Restarted)
-	}
-	change.addImage(from, to, have, want)
-	return change, nil
-}
-
-func effectOf(is machineconfig.Comparison, restarted []string) Effect {
-	switch {
-	case is.Equal:
-		return ""
-	case is.NeedsReboot == machineconfig.Yes:
-		return Reboots
-	case is.NeedsReboot != machineconfig.No:
-		return MayReboot
-	case len(restarted) > 0:
-		return Restarts
-	case is.IsDeferred:
-		return Deferred
-	}
-	return NoRestart
-}
-
-// render renders the configuration of a machine with sample keys, and without the patches that cannot be read.
-func render(s source) (*machineconfig.Config, error) {
-	bundle, err := pki.Sample()
-	if err != nil {
-		return nil, err
-	}
-	in := s.input(bundle)
-	for _, p := range spec.Patches(s.cluster, s.machine) {
-		if text, ok := s.configMaps.text(p.ConfigPatch); ok {
-			in.Patches = append(in.Patches, p.Load(text))
-		}
-	}
-	config, doubt, err := machineconfig.BuildSample(&in)
-	if doubt != "" {
-		return nil, errUnread
-	}
-	pe, isPatch := errors.AsType[*machineconfig.PatchError](err)
-	fe, isField := errors.AsType[*machineconfig.FieldError](err)
-	if mayDepend := (isPatch && !pe.Malformed && !pe.Protected) || (isField && fe.Incomplete); mayDepend && len(s.unreadPatches()) > 0 {
-		return nil, errUnread
-	}
-	return config, err
-}
-
-// input returns the input of a machine without its patches.
-func (s source) input(bundle *pki.Bundle) machineconfig.Input {
-	c, m := s.cluster.DeepCopy(), s.machine
-	delete(c.Annotations, v1alpha1.AnnotationKubelets) // Kubelets are upgraded later. Show their final version.
-	in := spec.Input(c, m, "")
-	in.Bundle = bundle.WithHistory(cmp.Or(spec.ContractVersion(c), bundle.Contract()), bundle.Endpoints()...)
-	in.ContractVersion = compat.Oldest(c.Status.AtProvider.Versions.Talos)
-	return in
-}
-
-// errUnread reports that a configuration is invalid without the patches that cannot be read. It may be valid with them.
-var errUnread = errors.New("the configuration depends on a patch that cannot be read")
-
-func ignoreUnread(err error) error {
-	if errors.Is(err, errUnread) {
-		return nil
-	}
-	return err
 }
