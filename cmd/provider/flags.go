@@ -54,7 +54,7 @@ const (
 		"interval can revert a valid change."
 	helpPollStateMetric = "Interval at which the managed resource state metrics are updated."
 	helpReconcileRate   = "Maximum reconciles per second, and maximum concurrent reconciles per controller. By default, the rate " +
-		"is unlimited, and each controller runs up to 500 reconciles. One namespace gets a fifth of them for each priority."
+		"is unlimited, and a controller runs up to 500 reconciles. One namespace gets a fifth of them for each priority."
 	helpWebhookCertDir = "Directory that contains tls.crt and tls.key for the webhook server. Defaults to $WEBHOOK_TLS_CERT_DIR or " +
 		"$TLS_SERVER_CERTS_DIR. If none is set, the webhooks are disabled."
 	helpWebhookHost = "Address that the webhook server listens on. Defaults to all addresses."

@@ -24,6 +24,7 @@ import (
 
 // setupJobs adds one controller for each job. Their watches select only the events that can give a job work.
 func setupJobs(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies, e external) error {
+	o.MaxConcurrentReconciles = min(o.MaxConcurrentReconciles, ratelimit.FewWorkers)
 	kube, changes := mgr.GetClient(), builder.WithPredicates(ratelimit.SkipInitialList())
 	newJob := func(name string, events ...predicate.Predicate) *builder.Builder {
 		return ctrl.NewControllerManagedBy(mgr).Named(name+".taloscluster."+v1alpha1.Group).

@@ -28,6 +28,7 @@ const name = "talosinventory." + v1alpha1.Group
 
 // Setup adds the TalosInventory controller, which queries machines through the connection pool.
 func Setup(mgr ctrl.Manager, o wiring.Options) error {
+	o.MaxConcurrentReconciles = min(o.MaxConcurrentReconciles, ratelimit.FewWorkers)
 	r := &reconciler{
 		kube: mgr.GetClient(), reader: mgr.GetAPIReader(), poll: o.PollInterval,
 		open: func(address, fingerprint string) talosAPI { return o.Pool.Maintenance(address, fingerprint) },

@@ -21,6 +21,8 @@ const (
 	// DefaultConcurrency is the default maximum of concurrent reconciles per controller. An unreachable machine occupies a worker for up to
 	// fifteen seconds, and hundreds of them must not occupy all workers.
 	DefaultConcurrency = 500
+	// FewWorkers is the maximum for a controller that rarely has work, because each idle worker costs a stack.
+	FewWorkers = 50
 
 	// Only pollTurns reconciles with a low priority run at once, or thousands would delay all others after a start. One that takes longer
 	// than turnTime is waiting for the network, and no longer counts.
