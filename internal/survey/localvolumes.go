@@ -17,6 +17,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/kube/consistent"
 )
 
 const (
@@ -76,27 +77,17 @@ func readLocalVolumes(
 	if err != nil {
 		return nil, err
 	}
-	volumes, err := listPages(ctx, kube.CoreV1().PersistentVolumes().List, metav1.ListOptions{}, pinnedVolumeOf)
+	all, err := storageReads.Next(ctx, kube, func(ctx context.Context) (storage, error) { return listStorage(ctx, kube) })
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the PersistentVolumes: %w", err)
 	}
-	if len(volumes) == 0 {
+	if len(all.volumes) == 0 {
 		return nil, nil
-	}
-	slices.SortFunc(volumes, func(a, b pinnedVolume) int { return cmp.Compare(a.Name, b.Name) })
-	nodes, err := listPages(ctx, kube.CoreV1().Nodes().List, metav1.ListOptions{}, func(n *corev1.Node) (*corev1.Node, bool) {
-		return &corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: n.Name, Labels: n.Labels},
-			Status:     corev1.NodeStatus{Conditions: n.Status.Conditions},
-		}, true
-	})
-	if err != nil {
-		return nil, fmt.Errorf("cannot list the Nodes: %w", err)
 	}
 	found, total := map[facts.MachineID][]facts.LocalVolume{}, 0
 	for _, m := range machines {
 		on := newNodeWorkloads(ctx, kube, m)
-		if found[m.ID], err = on.localVolumes(volumes, nodes); err == nil && total < maxInspected {
+		if found[m.ID], err = on.localVolumes(all.volumes, all.nodes); err == nil && total < maxInspected {
 			err = on.inspect(ctx, found[m.ID])
 		}
 		if total += len(found[m.ID]); err != nil {
@@ -104,6 +95,33 @@ func readLocalVolumes(
 		}
 	}
 	return found, nil
+}
+
+// storage holds the volumes that may be local and, if there are any, the Nodes. It must not be modified.
+type storage struct {
+	volumes []pinnedVolume
+	nodes   []*corev1.Node
+}
+
+// storageReads shares the lists among the machines of a cluster. Hundreds can change at once, and would exhaust the rate of its client.
+var storageReads consistent.Reads[kubernetes.Interface, storage]
+
+func listStorage(ctx context.Context, kube kubernetes.Interface) (s storage, err error) {
+	s.volumes, err = listPages(ctx, kube.CoreV1().PersistentVolumes().List, metav1.ListOptions{}, pinnedVolumeOf)
+	if err != nil || len(s.volumes) == 0 {
+		return s, err
+	}
+	slices.SortFunc(s.volumes, func(a, b pinnedVolume) int { return cmp.Compare(a.Name, b.Name) })
+	s.nodes, err = listPages(ctx, kube.CoreV1().Nodes().List, metav1.ListOptions{}, func(n *corev1.Node) (*corev1.Node, bool) {
+		return &corev1.Node{
+			ObjectMeta: metav1.ObjectMeta{Name: n.Name, Labels: n.Labels},
+			Status:     corev1.NodeStatus{Conditions: n.Status.Conditions},
+		}, true
+	})
+	if err != nil {
+		return s, fmt.Errorf("cannot list the Nodes: %w", err)
+	}
+	return s, nil
 }
 
 // listPages reads a list in pages, so that no response is large. It keeps the result of convert for each item that it accepts.

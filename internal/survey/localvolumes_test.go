@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -16,6 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	kubefake "k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
+	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 )
@@ -157,4 +159,20 @@ func TestManyVolumes(t *testing.T) {
 	if volumes, _ := result.Get(); len(volumes) != 1 {
 		t.Errorf("found %v (%s), want one volume", volumes, result.Why())
 	}
+}
+
+func TestMachinesShareTheListOfVolumes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		kube, respond := kubefake.NewSimpleClientset(), make(chan struct{})
+		kube.PrependReactor("list", "*", func(clienttesting.Action) (bool, runtime.Object, error) { <-respond; return false, nil, nil })
+		m := facts.Machine{Node: facts.Of(facts.Node{Exists: true, Name: "w-1"})}
+		for range 20 {
+			go WithLocalVolumes(t.Context(), kubeSource{kube}, facts.Cluster{}, m)
+			synctest.Wait()
+		}
+		close(respond)
+		if synctest.Wait(); len(kube.Actions()) != 2 {
+			t.Errorf("20 machines sent %d requests, want 2", len(kube.Actions()))
+		}
+	})
 }
