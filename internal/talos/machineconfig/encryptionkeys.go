@@ -1,12 +1,15 @@
 package machineconfig
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/encoder"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
 	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
@@ -19,16 +22,17 @@ var plainText = encryptionKey{provider: "identity"}
 
 // encryptionKeys returns the keys that can read Secrets. The first one also writes them.
 func encryptionKeys(all []doctree.Document) []encryptionKey {
-	var keys []encryptionKey
 	if d := doctree.Find(all, k8s.KubeEtcdEncryptionConfig); d != nil {
 		return documentKeys(d)
 	}
-	for _, k := range []encryptionKey{{provider: "secretbox", name: "key2"}, {provider: "aescbc", name: "key1"}} {
-		if k.secret = doctree.StringAt(doctree.Find(all, doctree.Main), "cluster", k.provider+"EncryptionSecret"); k.secret != "" {
-			keys = append(keys, k)
-		}
-	}
-	return append(keys, plainText)
+	secret := func(field string) string { return doctree.StringAt(doctree.Find(all, doctree.Main), "cluster", field) }
+	return mainKeys(secret("secretboxEncryptionSecret"), secret("aescbcEncryptionSecret"))
+}
+
+// mainKeys returns the keys that Talos derives from the fields of the main document.
+func mainKeys(secretbox, aescbc string) []encryptionKey {
+	keys := []encryptionKey{{"secretbox", "key2", secretbox}, {"aescbc", "key1", aescbc}}
+	return append(slices.DeleteFunc(keys, func(k encryptionKey) bool { return k.secret == "" }), plainText)
 }
 
 func listAt(v any, path ...string) []any {
@@ -65,10 +69,17 @@ func providerKeys(p any) (keys []encryptionKey) {
 	return keys
 }
 
+// encryptionKeysOf is like encryptionKeys. It encodes at most one document, because the whole configuration would double the cost of Render.
 func encryptionKeysOf(c coreconfig.Provider) []encryptionKey {
-	data, _ := encode(c) // Each patch has been checked with an encoding.
-	all, _ := doctree.Parse(data)
-	return encryptionKeys(all)
+	for _, d := range c.Documents() {
+		if d.Kind() == k8s.KubeEtcdEncryptionConfig {
+			data, _ := encoder.NewEncoder(d, encoder.WithComments(encoder.CommentsDisabled)).Encode() // Each patch has been encoded before.
+			all, _ := doctree.Parse(data)
+			return encryptionKeys(all)
+		}
+	}
+	main := cmp.Or(cmp.Or(c.RawV1Alpha1(), &v1alpha1.Config{}).ClusterConfig, &v1alpha1.ClusterConfig{})
+	return mainKeys(main.SecretboxEncryptionSecret(), main.AESCBCEncryptionSecret())
 }
 
 // checkEncryptionKeys returns an error if the API server could no longer read its Secrets. A rotation adds a key, then makes it the first
