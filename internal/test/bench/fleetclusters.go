@@ -58,7 +58,19 @@ func (f *fleet) growTo(ctx context.Context, n int) error {
 			return err
 		}
 	}
-	return nil
+	return f.poll(ctx, countEvery, patience, f.checkHealthy)
+}
+
+// checkHealthy fails unless all clusters are Healthy. Any other cluster is not idle.
+func (f *fleet) checkHealthy(ctx context.Context) error {
+	l := &v1alpha1.TalosClusterList{}
+	err := f.kube.List(ctx, l)
+	for i := range l.Items {
+		if c := &l.Items[i]; c.Status.State != v1alpha1.StateHealthy {
+			return fmt.Errorf("the cluster %s is %s: %v", c.GetName(), c.Status.State, c.Status.Problems)
+		}
+	}
+	return err
 }
 
 // adoptCluster starts configured machines, and creates the objects that adopt them.

@@ -9,20 +9,22 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/util/uuid"
 	"k8s.io/apimachinery/pkg/watch"
 
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 )
 
-// A Fake stands in for the Kubernetes of a cluster in benchmarks with hundreds of clusters. It serves Nodes over TLS from memory, and has
-// no other objects. While the cluster has no API server, requests hang.
+// A Fake stands in for the Kubernetes of a cluster in benchmarks with hundreds of clusters. It serves Nodes and role bindings over TLS
+// from memory, and has no other objects. While the cluster has no API server, requests hang.
 type Fake struct {
 	server *http.Server
 	onNode func(address string)
@@ -34,7 +36,10 @@ type Fake struct {
 	nodes []*corev1.Node
 	// events holds every change. The event at index i has resource version i+1.
 	events []watch.Event
-	isUp   bool
+	// bindings are immutable. sockets holds the listener at each address of a running API server.
+	bindings map[string]*rbacv1.ClusterRoleBinding
+	sockets  map[netip.AddrPort]net.Listener
+	isUp     bool
 	// changed is closed after each change of the fields above.
 	changed chan struct{}
 }
@@ -45,7 +50,9 @@ func NewFake(o Options) (*Fake, error) {
 		return nil, fmt.Errorf("cannot serve the cluster's endpoint at %q: not a loopback address", o.Endpoint)
 	}
 	ca := labkube.KeyPair{Cert: o.PKI.Kubernetes.Crt, Key: o.PKI.Kubernetes.Key}
-	pair, err := ca.Issue(labkube.Leaf{CommonName: "kube-apiserver", IPs: []net.IP{o.Endpoint.Addr().AsSlice()}})
+	pair, err := ca.Issue(labkube.Leaf{
+		CommonName: "kube-apiserver", DNSNames: []string{"kubernetes.default.svc"}, IPs: []net.IP{o.Endpoint.Addr().AsSlice()},
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +66,10 @@ func NewFake(o Options) (*Fake, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen at the cluster's endpoint: %w", err)
 	}
-	f := &Fake{onNode: o.OnNode, kubelets: map[string]Node{}, changed: make(chan struct{})}
+	f := &Fake{
+		onNode: o.OnNode, kubelets: map[string]Node{}, changed: make(chan struct{}),
+		bindings: map[string]*rbacv1.ClusterRoleBinding{}, sockets: map[netip.AddrPort]net.Listener{},
+	}
 	f.server = &http.Server{
 		Handler: f.handler(), ReadHeaderTimeout: time.Minute, ErrorLog: log.New(io.Discard, "", 0),
 		TLSConfig: &tls.Config{
@@ -73,10 +83,24 @@ func NewFake(o Options) (*Fake, error) {
 // Close stops the server.
 func (f *Fake) Close() { _ = f.server.Close() }
 
-// SetAPIServers makes the API respond if there is any server.
+// SetAPIServers makes the API respond if there is any server, and listens at the addresses of each.
 func (f *Fake) SetAPIServers(servers []APIServer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	for at, socket := range f.sockets {
+		if !slices.ContainsFunc(servers, func(s APIServer) bool { return slices.Contains(s.Addresses, at) }) {
+			_ = socket.Close()
+			delete(f.sockets, at)
+		}
+	}
+	for _, s := range servers {
+		for _, at := range s.Addresses {
+			if socket, err := net.ListenTCP("tcp", net.TCPAddrFromAddrPort(at)); err == nil { // It fails if the socket is open already.
+				f.sockets[at] = socket
+				go func() { _ = f.server.ServeTLS(socket, "", "") }()
+			}
+		}
+	}
 	f.isUp = len(servers) > 0
 	f.wake()
 }

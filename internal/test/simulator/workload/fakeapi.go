@@ -8,7 +8,9 @@ import (
 	"strconv"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -34,6 +36,13 @@ func (f *Fake) handler() http.Handler {
 	mux.HandleFunc("/api/v1/nodes/{name}", f.serveNode)
 	mux.HandleFunc("GET /api/v1/pods", serveJSON(&corev1.PodList{}))
 	mux.HandleFunc("GET /apis/storage.k8s.io/v1/volumeattachments", serveJSON(&storagev1.VolumeAttachmentList{}))
+	mux.HandleFunc("GET /api/v1/persistentvolumes", serveJSON(&corev1.PersistentVolumeList{}))
+	mux.HandleFunc("GET /apis/apps/v1/daemonsets", serveJSON(&appsv1.DaemonSetList{}))
+	mux.HandleFunc("GET /readyz", func(http.ResponseWriter, *http.Request) {})
+	const rbac = "/apis/rbac.authorization.k8s.io/v1/"
+	mux.HandleFunc("POST "+rbac+"clusterroles", serveJSON(&rbacv1.ClusterRole{}))
+	mux.HandleFunc("GET "+rbac+"clusterrolebindings", f.listBindings)
+	mux.HandleFunc("POST "+rbac+"clusterrolebindings", f.storeBinding)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if f.await(r.Context(), func() bool { return f.isUp }) {
 			mux.ServeHTTP(w, r)
@@ -71,6 +80,33 @@ func respond(w http.ResponseWriter, o runtime.Object) {
 		w.WriteHeader(int(s.Code))
 	}
 	_ = wire.Encode(o.DeepCopyObject(), w) // The client may have left. Encoding changes the kind of its argument.
+}
+
+func (f *Fake) listBindings(w http.ResponseWriter, r *http.Request) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	list := &rbacv1.ClusterRoleBindingList{}
+	for _, b := range f.bindings {
+		list.Items = append(list.Items, *b)
+	}
+	serveJSON(list)(w, r)
+}
+
+// storeBinding creates or replaces a binding. A single one cannot be read, so a client never updates it.
+func (f *Fake) storeBinding(w http.ResponseWriter, r *http.Request) {
+	b := &rbacv1.ClusterRoleBinding{}
+	body, err := io.ReadAll(r.Body)
+	if err == nil {
+		err = runtime.DecodeInto(scheme.Codecs.UniversalDeserializer(), body, b)
+	}
+	if err != nil {
+		respond(w, &kerrors.NewBadRequest(err.Error()).ErrStatus)
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.bindings[b.Name] = b
+	serveJSON(b)(w, r)
 }
 
 func (f *Fake) listOrWatch(w http.ResponseWriter, r *http.Request) {
