@@ -42,6 +42,8 @@ type Machine struct {
 	Etcd         string `json:"etcd"`
 	EtcdHealthy  bool   `json:"etcdHealthy"`
 	PoweredOn    bool   `json:"poweredOn"`
+	// AwaitsAPIServer is true for a running control plane whose API server does not listen yet.
+	AwaitsAPIServer bool `json:"awaitsAPIServer"`
 	// Faults lists the injected faults.
 	Faults []string `json:"faults"`
 }

@@ -106,6 +106,16 @@ func (m *Machine) Ready() bool {
 	return s != nil && s.currentStage() == runtime.MachineStageRunning && len(s.unmetConditions()) == 0
 }
 
+// AwaitsAPIServer reports whether the machine is a running control plane whose API server does not listen yet.
+func (m *Machine) AwaitsAPIServer() bool {
+	s := m.system()
+	if s == nil || s.currentStage() != runtime.MachineStageRunning || !s.isControlPlane() {
+		return false
+	}
+	server, _ := s.apiServer()
+	return len(server.Addresses) == 0
+}
+
 // BootID is the kernel's boot ID; empty while no Talos runs.
 func (m *Machine) BootID() string {
 	if s := m.system(); s != nil {

@@ -90,7 +90,7 @@ func startsTurn(c lab.RPC) bool {
 }
 
 func isSteady(m lab.Machine) bool {
-	return m.Stage == "maintenance" || (m.Stage == "running" && m.Ready && (m.Etcd == "" || m.EtcdHealthy))
+	return m.Stage == "maintenance" || (m.Stage == "running" && m.Ready && !m.AwaitsAPIServer && (m.Etcd == "" || m.EtcdHealthy))
 }
 
 // awaitsBootstrap reports whether the etcd of a machine is ready for the first Bootstrap call of the job.

@@ -37,6 +37,8 @@ type Machine struct {
 	// Etcd is the state of the etcd service, EtcdHealthy what its health check says; empty on a machine without etcd.
 	Etcd        string `json:"etcd,omitempty"`
 	EtcdHealthy bool   `json:"etcdHealthy"`
+	// AwaitsAPIServer is true for a running control plane whose API server does not listen yet.
+	AwaitsAPIServer bool `json:"awaitsAPIServer,omitempty"`
 	// Faults are those that are on.
 	Faults []string `json:"faults"`
 }
@@ -210,7 +212,8 @@ func describe(m *simulator.Machine) Machine {
 		DHCPAddress: m.DHCPAddress().String(), HardwareAddress: m.HardwareAddress().String(), Addresses: addresses, Schematic: m.Schematic(),
 		Name: m.Name(), Address: m.Endpoint(), UUID: m.UUID(), TalosVersion: m.TalosVersion(), PoweredOn: m.PoweredOn(),
 		Stage: m.Stage(), Ready: m.Ready(), BootID: m.BootID(), Hostname: m.Hostname(), Etcd: etcd, EtcdHealthy: healthy,
-		Faults: m.Faults(),
+		AwaitsAPIServer: m.AwaitsAPIServer(),
+		Faults:          m.Faults(),
 	}
 }
 
