@@ -609,7 +609,7 @@ func TestWorkersIncludedInLargeClusterFacts(t *testing.T) {
 		f, err := s.Cache().WithTarget(t.Context(), home, facts.MachineID("uid-"+name))
 		m, _ := f.Machine(facts.MachineID("uid-" + name))
 		if err != nil || len(f.Machines) != want.machines || len(m.SameMachine) != want.twins || !m.Live.IsKnown() {
-			t.Errorf("%s: %v; %d machines, twins %q, asked: %t; want %+v", name, err, len(f.Machines), m.SameMachine, m.Live.IsKnown(), want)
+			t.Errorf("%s: %v; %d machines, duplicates %q, asked: %t; want %+v", name, err, len(f.Machines), m.SameMachine, m.Live.IsKnown(), want)
 		}
 	}
 }

@@ -75,7 +75,7 @@ func TestLiveUUIDIsClaimedElsewhere(t *testing.T) {
 	access := &fakeAccess{configured: threeMembers(), kubeErr: errors.New("no API server")}
 	f, err := NewWith(server, indexed(t, mine, twin), access, clock.RealClock{}).Cluster(t.Context(), home, "uid-cp-1")
 	if m, _ := f.Machine("uid-cp-1"); err != nil || !cmp.Equal(m.SameMachine, []string{"elsewhere/twin"}) {
-		t.Errorf("got the duplicates %q and the error %v, want elsewhere/twin", m.SameMachine, err)
+		t.Errorf("got the duplicates %q and the error %v, want the machine of the other namespace", m.SameMachine, err)
 	}
 }
 
@@ -119,7 +119,7 @@ func TestSurveyFindsEarlierClaimsWithoutListingOtherNamespaces(t *testing.T) {
 		"ChangedAddress": {cached: []client.Object{machineObject("cp-1", version("9"))}, lag: time.Second, want: []string{"elsewhere/twin"}},
 		"LaterStatus":    {cached: []client.Object{machineObject("cp-1", moved, version("10"))}, lag: time.Second, want: []string{"elsewhere/twin"}},
 		"DeletedMember":  {cached: []client.Object{mine, twin}, lag: time.Hour, isNewestGone: true, want: []string{"elsewhere/twin"}},
-		"StuckCache": {cached: []client.Object{machineObject("cp-1", version("9"))}, lag: time.Hour},
+		"StuckCache":     {cached: []client.Object{machineObject("cp-1", version("9"))}, lag: time.Hour},
 	} {
 		server := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(cluster(), mine, twin).WithInterceptorFuncs(interceptor.Funcs{
 			List: func(ctx context.Context, c client.WithWatch, l client.ObjectList, opts ...client.ListOption) error {

@@ -453,7 +453,7 @@ func (made) IndexField(context.Context, client.Object, string, client.IndexerFun
 	return errors.New("there is one")
 }
 
-// TestApprovedControlPlanes: status counts what the cache knows, and not those of a namesake.
+// TestApprovedControlPlanes ignores the machines of a cluster with the same name in another namespace.
 func TestApprovedControlPlanes(t *testing.T) {
 	elsewhere := machineObject("cp-5")
 	elsewhere.Namespace = "elsewhere"

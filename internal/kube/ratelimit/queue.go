@@ -32,7 +32,7 @@ type lane struct {
 	priority  int
 }
 
-// A queue is the priority queue of controller-runtime. It parks a request while its lane is full.
+// A queue is the priority queue of controller-runtime. It defers a request while its lane is full.
 type queue struct {
 	priorityqueue.PriorityQueue[reconcile.Request]
 
@@ -52,8 +52,8 @@ type queue struct {
 	busy map[lane]int
 	// background counts the running requests with a low priority.
 	background int
-	// parked holds the waiting requests of each full lane, in order.
-	parked map[lane][]reconcile.Request
+	// deferred holds the waiting requests of each full lane, in order.
+	deferred map[lane][]reconcile.Request
 }
 
 func newQueue(p *Limiter, name string, backoff workqueue.TypedRateLimiter[reconcile.Request], kube client.Client, kind client.Object) *queue {
@@ -61,7 +61,7 @@ func newQueue(p *Limiter, name string, backoff workqueue.TypedRateLimiter[reconc
 	return &queue{
 		PriorityQueue: priorityqueue.New(name, func(o *priorityqueue.Opts[reconcile.Request]) { o.RateLimiter = backoff }),
 		limiter:       p, backoff: backoff, kube: kube, kind: kind, life: life, stop: stop,
-		due: map[reconcile.Request]time.Time{}, busy: map[lane]int{}, parked: map[lane][]reconcile.Request{},
+		due: map[reconcile.Request]time.Time{}, busy: map[lane]int{}, deferred: map[lane][]reconcile.Request{},
 	}
 }
 
@@ -103,7 +103,7 @@ func (q *queue) count(l lane, delta int) {
 	}
 }
 
-// enter counts a request as running in its lane, or parks it and returns false.
+// enter counts a request as running in its lane, or defers it and returns false.
 func (q *queue) enter(r reconcile.Request, l lane) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -112,23 +112,23 @@ func (q *queue) enter(r reconcile.Request, l lane) bool {
 		delete(q.due, r)
 		return true
 	}
-	if !slices.Contains(q.parked[l], r) {
-		q.parked[l] = append(q.parked[l], r)
+	if !slices.Contains(q.deferred[l], r) {
+		q.deferred[l] = append(q.deferred[l], r)
 	}
 	return false
 }
 
-// leave frees a place in a lane, and returns the first parked requests to the queue.
+// leave frees a place in a lane, and returns the first deferred requests to the queue.
 func (q *queue) leave(l lane) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.count(l, -1)
-	n := min(2, q.places(l), len(q.parked[l])) // Two let a lane grow again.
-	next := q.parked[l][:n]
-	if q.parked[l] = q.parked[l][n:]; q.busy[l] == 0 { // Requests that left with another priority did not pass on their places.
-		next = slices.Concat(next, q.parked[l])
+	n := min(2, q.places(l), len(q.deferred[l])) // Two let a lane grow again.
+	next := q.deferred[l][:n]
+	if q.deferred[l] = q.deferred[l][n:]; q.busy[l] == 0 { // Requests that left with another priority did not pass on their places.
+		next = slices.Concat(next, q.deferred[l])
 		delete(q.busy, l)
-		delete(q.parked, l)
+		delete(q.deferred, l)
 	}
 	q.PriorityQueue.AddWithOpts(priorityqueue.AddOpts{Priority: &l.priority}, next...)
 }

@@ -314,7 +314,7 @@ func TestOneNamespaceCannotStarveAnother(t *testing.T) {
 			t.Errorf("%d of 5 polls started", got)
 		}
 		if got := p.Overdue()["machines"]; got != 10*time.Second {
-			t.Errorf("the parked requests are overdue by %s, want 10s", got)
+			t.Errorf("the deferred requests are overdue by %s, want 10s", got)
 		}
 		<-time.After(3 * time.Minute)
 		if got, late := started("heavy"), p.Overdue()["machines"]; got != 4000 || late > 0 {
@@ -339,7 +339,7 @@ func TestOutageLeavesWorkersForChanges(t *testing.T) {
 			t.Errorf("%d of 50 deletes and %d of 1 polls started", changes, polls)
 		}
 		if <-time.After(5 * time.Minute); started("a")+started("b")+started("c") != 3000 {
-			t.Error("some parked requests have not started")
+			t.Error("some deferred requests have not started")
 		}
 	})
 }
