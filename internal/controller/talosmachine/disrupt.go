@@ -57,6 +57,7 @@ func (e *external) scheduleRequeue(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	case slices.Contains(longWaitReasons, o.Reason) && !o.Next && !mg.IsLeaving(): // Nothing else would enqueue a removal.
 	case o.Result == step.Waits, o.Result == step.Refused, o.Result == step.Underway:
 		e.requeueAfterWait(mg)
+		e.pollChange(mg, o)
 	}
 }
 

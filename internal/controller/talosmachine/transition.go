@@ -1,6 +1,7 @@
 package talosmachine
 
 import (
+	"slices"
 	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
 )
 
@@ -46,5 +48,16 @@ func (e *external) pollIfJoining(mg *v1alpha1.TalosMachine) {
 func (e *external) pollRemoval(mg *v1alpha1.TalosMachine) {
 	if r := mg.Status.AtProvider.Removal; r != nil {
 		e.hints.Shorten(client.ObjectKeyFromObject(mg), e.marker.clock.Since(r.Since.Time))
+	}
+}
+
+// pollChange shortens the requeue delay of a change that has recently reached its current step. No event reports that an API server has
+// started or that a safety wait has ended. The release of the lock is an event, and a blocked drain has its own pace.
+func (e *external) pollChange(mg *v1alpha1.TalosMachine, o step.Outcome) {
+	i := slices.IndexFunc(e.before, func(c xpv2.Condition) bool {
+		return c.Type == v1alpha1.TypeConfigApplied && c.Status == corev1.ConditionFalse
+	})
+	if i >= 0 && o.Reason != reasons.WaitingForLock && o.Reason != reasons.DrainBlocked {
+		e.hints.Shorten(client.ObjectKeyFromObject(mg), e.marker.clock.Since(e.before[i].LastTransitionTime.Time))
 	}
 }

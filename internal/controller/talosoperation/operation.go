@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
@@ -96,7 +97,22 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	if kerrors.IsConflict(err) {
 		return reconcile.Result{RequeueAfter: min(requeue.Soon, r.wait)}, nil
 	}
+	if after.RequeueAfter == r.wait && op.Status.Phase != v1alpha1.OperationPaused { // No event reports the end of a transfer or a boot.
+		after.RequeueAfter = requeue.Delay(r.clock.Since(lastProgress(op)), r.wait)
+	}
 	return after, errors.Join(err, p.updateStatus(ctx, before))
+}
+
+// lastProgress returns when an operation last started, resumed or continued with another machine.
+func lastProgress(op *v1alpha1.TalosOperation) time.Time {
+	all := []time.Time{op.GetCreationTimestamp().Time}
+	for _, c := range op.Status.Conditions {
+		all = append(all, c.LastTransitionTime.Time)
+	}
+	for _, t := range op.Status.Turns {
+		all = append(all, t.Began.Time)
+	}
+	return slices.MaxFunc(all, time.Time.Compare)
 }
 
 // runNextStep runs the next step for the kind of the operation.

@@ -13,6 +13,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
@@ -52,6 +55,16 @@ func TestSnapshot(t *testing.T) {
 	w.wantBoots("cp-1 0, cp-2 0, cp-3 0, cp-4 0, w-1 0")
 	if i := slices.IndexFunc(w.Writes, func(what string) bool { return !strings.HasPrefix(what, "management: ") }); i >= 0 {
 		t.Errorf("it changed something: %q", w.Writes[i])
+	}
+}
+
+func TestNewOperationIsPolledOften(t *testing.T) {
+	w := newWorld(t, 3, snapshots(0))
+	for range 3 {
+		res, err := w.Reconcile(t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: weekly}})
+		if w.quiet(); err != nil || res.RequeueAfter > 2*time.Second {
+			t.Errorf("got the delay %s and the error %v, want at most 2s", res.RequeueAfter, err)
+		}
 	}
 }
 

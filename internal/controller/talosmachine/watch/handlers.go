@@ -145,7 +145,7 @@ func (f finder) lockWaitersHandler() handler.EventHandler {
 // which the etcd leader is updated last. It enqueues only two workers, because most would find that they are not next: the first one, and
 // an arbitrary one in case several machines finish at once. Each machine that starts triggers the next, up to the concurrency limit. The
 // next poll covers any machine that is missed.
-func (f finder) rolloutHandler() handler.EventHandler {
+func (f finder) rolloutHandler(c Cache) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) []reconcile.Request {
 		done, ok := o.(*v1alpha1.TalosMachine)
 		if !ok {
@@ -156,6 +156,9 @@ func (f finder) rolloutHandler() handler.EventHandler {
 			other := fnv.New32a()
 			_, _ = other.Write([]byte(done.GetName())) // It never fails.
 			next = append(next, workers[0], workers[other.Sum32()%uint32(len(workers))])
+		}
+		if len(next) > 0 {
+			c.Invalidate(clusterOf(done)) // The cached state may be older than this event.
 		}
 		return next
 	})

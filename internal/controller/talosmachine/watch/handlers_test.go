@@ -190,7 +190,8 @@ func TestRolloutEnqueuesNextMachines(t *testing.T) {
 	for i := range 50 {
 		all = append(all, machine(fmt.Sprintf("w-%02d", i), v1alpha1.RoleWorker, i > 0))
 	}
-	wakesUp := findsAmong(t, all...).rolloutHandler()
+	cache := &dropping{}
+	wakesUp := findsAmong(t, all...).rolloutHandler(cache)
 	is := machine("w-00", v1alpha1.RoleWorker, false)
 	was := is.DeepCopy()
 	was.Status.AtProvider.Config.State = v1alpha1.ConfigTrying
@@ -200,6 +201,9 @@ func TestRolloutEnqueuesNextMachines(t *testing.T) {
 		if len(woken) < 2 || len(woken) > 3 || woken[0] != "cp-1" || woken[1] != "w-01" {
 			t.Errorf("%s: woken: %q, want cp-1, w-01 and at most one more", done, woken)
 		}
+	}
+	if cache.times == 0 {
+		t.Error("the next machine decides on a cached state in which the previous one has not finished")
 	}
 	for name, states := range map[string][2]v1alpha1.ConfigState{
 		"Begins": {v1alpha1.ConfigDrifted, v1alpha1.ConfigTrying}, "Rests": {v1alpha1.ConfigInSync, v1alpha1.ConfigInSync},

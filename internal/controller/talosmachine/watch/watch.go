@@ -79,7 +79,7 @@ func (s Sources) AddTo(b *builder.Builder, c Cache) *builder.Builder {
 		Watches(&v1alpha1.TalosCluster{}, s.finder.clusterStateHandler()).
 		Watches(&v1alpha1.ProviderConfig{}, s.finder.configHandler(v1alpha1.ProviderConfigKind)).
 		Watches(&v1alpha1.ClusterProviderConfig{}, s.finder.configHandler(v1alpha1.ClusterProviderConfigKind)).
-		Watches(&v1alpha1.TalosMachine{}, s.finder.rolloutHandler(), builder.WithPredicates(rolloutProgressed())).
+		Watches(&v1alpha1.TalosMachine{}, s.finder.rolloutHandler(c), builder.WithPredicates(rolloutProgressed())).
 		Watches(&v1alpha1.TalosMachine{}, duplicateHandler(c)).
 		Watches(&v1alpha1.TalosMachine{}, s.finder.removalHandler(c)).
 		Watches(&coordinationv1.Lease{}, s.finder.lockWaitersHandler(), builder.WithPredicates(lockReleased())).
