@@ -38,8 +38,8 @@ func NewFunction(log logging.Logger, clk clock.PassiveClock) *Function {
 const activeTTL = 6 * time.Second
 
 // stepTTL replaces activeTTL while VMs are added or removed, because each of these changes takes several reconciles. It also applies
-// to a topology with VMs while its circuit breaker is open, because such a change may start without an event.
-const stepTTL = 2 * time.Second
+// while the circuit breaker is open, to a topology with VMs or with at most smallTopology machines. A larger one takes seconds to apply.
+const stepTTL, smallTopology = 2 * time.Second, 50
 
 // RunFunction composes one topology. It reports unreadable input as a fatal result, which makes Crossplane change nothing. It never
 // returns an error, because Crossplane would retry without showing the error to the owner of the claim.
@@ -68,7 +68,7 @@ func compose(req *fnv1.RunFunctionRequest, rsp *fnv1.RunFunctionResponse, now ti
 	claim, conditions := claimObserved(req), Conditions(in, plan)
 	summary := summarize(in, plan, conditions)
 	switch isBreakerOpen := !in.LookedAt.IsZero(); {
-	case plan.isBetweenSteps(in), isBreakerOpen && len(plan.VMs) > 0:
+	case plan.isBetweenSteps(in), isBreakerOpen && (len(plan.VMs) > 0 || len(plan.Planned) <= smallTopology):
 		rsp.Meta.Ttl = durationpb.New(stepTTL)
 	case isBreakerOpen, !in.isSettled(plan), needsPoll(summary), claim.GetReason() == topology.ReasonSpecDiffers:
 		rsp.Meta.Ttl = durationpb.New(activeTTL)
