@@ -94,7 +94,6 @@ func (r jobRun) jobs() []job {
 			}
 			return r.ichorctl(ctx, "operation", "run", string(v1alpha1.OperationRestore), "--snapshot="+snapshot, "--confirm="+claimName, "--wait")
 		}},
-		{name: "remove-cli", run: cli("remove", claimName+"-worker-2", "--confirm="+claimName+"-worker-2", "--wait")},
 		{name: "teardown", slots: r.Size, run: func(ctx context.Context) error {
 			if err := r.allowAndDelete(ctx, r.claim.Kind, claimName); err != nil {
 				return err

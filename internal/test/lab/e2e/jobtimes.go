@@ -70,7 +70,7 @@ func (l jobLog) activities(machine int, calls []lab.RPC) []activity {
 			}
 		}
 		m := s.machines[machine]
-		isWorking := wasCalled && !isSteady(m) && !l.awaitsBootstrap(s)
+		isWorking := wasCalled && !isSteady(m) && !l.awaitsBootstrap(s, m)
 		if wasWorking && !isWorking && l.awaitsPods && m.Stage == "running" {
 			waitEnds = latest(waitEnds, s.at.Add(podSettle))
 		}
@@ -93,8 +93,11 @@ func isSteady(m lab.Machine) bool {
 	return m.Stage == "maintenance" || (m.Stage == "running" && m.Ready && !m.AwaitsAPIServer && (m.Etcd == "" || m.EtcdHealthy))
 }
 
-// awaitsBootstrap reports whether the etcd of a machine is ready for the first Bootstrap call of the job.
-func (l jobLog) awaitsBootstrap(s fleetSample) bool {
+// awaitsBootstrap reports whether a machine has started, and the etcd of any machine is ready for the first Bootstrap call of the job.
+func (l jobLog) awaitsBootstrap(s fleetSample, m lab.Machine) bool {
+	if m.Stage != "booting" && m.Stage != "running" {
+		return false
+	}
 	i := slices.IndexFunc(l.calls, func(c lab.RPC) bool { return c.Method == probe.CallBootstrap })
 	return i >= 0 && s.at.Before(l.calls[i].Time) && slices.ContainsFunc(s.machines, func(m lab.Machine) bool { return m.Etcd == "Preparing" })
 }
