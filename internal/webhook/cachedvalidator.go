@@ -36,13 +36,17 @@ func newMachineWebhook(cache *survey.Indexed, now client.Reader, s objectSurveyo
 		return survey.Duplicates(ctx, now, m)
 	}
 	uncached := &machineValidator{configs: j, reader: now, survey: s, findDuplicates: exact}
-	reader := fallbackReader{Indexed: cache, uncached: now}
-	cached := &machineValidator{configs: j, reader: reader, cache: cache, findDuplicates: cache.CachedDuplicates}
 	return &cachedValidator{
 		Validator: &policyValidator{Validator: uncached, reader: now},
-		cached:    &policyValidator{Validator: cached, reader: reader},
+		cached:    newCacheOnlyValidator(fallbackReader{Indexed: cache, uncached: now}, cache, j),
 		cache:     cache,
 	}
+}
+
+// newCacheOnlyValidator returns a validator that reads from the cache.
+func newCacheOnlyValidator(cached client.Reader, index *survey.Indexed, j *validation.Validator) *policyValidator {
+	v := &machineValidator{configs: j, reader: cached, cache: index, findDuplicates: index.CachedDuplicates}
+	return &policyValidator{Validator: v, reader: cached}
 }
 
 func (g *cachedValidator) isSynced(ctx context.Context) bool {

@@ -84,7 +84,12 @@ func TestValidationDoesNotWaitForTheCache(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		v := newMachineWebhook(survey.Index(unsynced{}, nowhere{}), server, survey.NewWith(server, nil, nil, clock.RealClock{}), validation.New(nil))
+		v := newMachineWebhook(
+			survey.Index(unsynced{}, nowhere{}),
+			server,
+			survey.NewWith(server, nil, nil, clock.RealClock{}),
+			validation.New(nil),
+		)
 		_, err := v.ValidateCreate(ctx, newMachine("ns", "m", func(m *v1alpha1.TalosMachine) { m.Spec = twin.Spec }))
 		if expectRules(t, err, []string{"ns/twin"}); ctx.Err() != nil {
 			t.Error("the request has timed out, so the API server admits the duplicate")

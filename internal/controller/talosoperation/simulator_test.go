@@ -121,7 +121,15 @@ func newSimulation(t *testing.T) *simulation {
 	var err error
 	s.access, err = connector.Cluster(t.Context(), cluster)
 	s.must(err)
-	surveyor, locks := survey.New(mgmt, kit.Unindexed{Reader: mgmt}, connector, now), disruption.NewLocker(clusterlock.New(mgmt, mgmt, now), mgmt)
+	surveyor, locks := survey.New(
+		mgmt,
+		kit.Unindexed{Reader: mgmt},
+		connector,
+		now,
+	), disruption.NewLocker(
+		clusterlock.New(mgmt, mgmt, now),
+		mgmt,
+	)
 	keeper := snapshotstore.NewRepository(snapshotstore.Directory(t.TempDir()), clusterName, snapshotstore.Keys{})
 	s.reconciler = &reconciler{
 		kube:       mgmt,

@@ -92,10 +92,11 @@ func (r *reader) listMachines(ctx context.Context, in client.InNamespace) ([]v1a
 	if len(misses) > maxCacheMisses {
 		return r.transfer(ctx, in)
 	}
+	exact := metav1.ListOptions{ResourceVersion: now.ResourceVersion, ResourceVersionMatch: metav1.ResourceVersionMatchExact}
 	for _, i := range misses { // Decisions require all machines at one resource version.
 		is := &now.Items[i]
 		found, err := r.transfer(ctx, client.InNamespace(is.GetNamespace()), client.MatchingFields{metav1.ObjectNameField: is.GetName()},
-			&client.ListOptions{Raw: &metav1.ListOptions{ResourceVersion: now.ResourceVersion, ResourceVersionMatch: metav1.ResourceVersionMatchExact}})
+			&client.ListOptions{Raw: exact.DeepCopy()})
 		if err != nil {
 			return nil, err
 		}

@@ -56,7 +56,13 @@ type queue struct {
 	deferred map[lane][]reconcile.Request
 }
 
-func newQueue(p *Limiter, name string, backoff workqueue.TypedRateLimiter[reconcile.Request], kube client.Client, kind client.Object) *queue {
+func newQueue(
+	p *Limiter,
+	name string,
+	backoff workqueue.TypedRateLimiter[reconcile.Request],
+	kube client.Client,
+	kind client.Object,
+) *queue {
 	life, stop := context.WithCancel(context.Background())
 	return &queue{
 		PriorityQueue: priorityqueue.New(name, func(o *priorityqueue.Opts[reconcile.Request]) { o.RateLimiter = backoff }),

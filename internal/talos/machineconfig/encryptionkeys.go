@@ -69,7 +69,7 @@ func providerKeys(p any) (keys []encryptionKey) {
 	return keys
 }
 
-// encryptionKeysOf is like encryptionKeys. It encodes at most one document, because the whole configuration would double the cost of Render.
+// encryptionKeysOf is like encryptionKeys. It encodes at most one document, because all of them would double the cost of Render.
 func encryptionKeysOf(c coreconfig.Provider) []encryptionKey {
 	for _, d := range c.Documents() {
 		if d.Kind() == k8s.KubeEtcdEncryptionConfig {

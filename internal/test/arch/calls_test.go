@@ -185,7 +185,7 @@ var outside = []row{
 // counts are who may ask whether a machine counts as a control plane, and count those that do.
 var counts = []row{
 	{"apis/v1alpha1.TalosMachine.IsApprovedControlPlane", []string{
-		"internal/survey.CountApprovedControlPlanes", "internal/controller/talosmachine.removalWorkflow.Exempt",
+		"internal/survey.countApproved", "internal/controller/talosmachine.removalWorkflow.Exempt",
 		"internal/state.Cluster.findings",                               // It selects the findings that can explain a problem of etcd.
 		"internal/ichorctl/view.chain.findControlPlane",                 // It shows which one makes the number even, and counts none.
 		"internal/controller/taloscluster.credentialsJob.pendingWrites", // It lists the endpoints of a talosconfig.
@@ -193,9 +193,8 @@ var counts = []row{
 		"internal/webhook.machineValidator.ValidateUpdate",              // It selects the preparations that can endanger quorum.
 		"internal/ichorctl.printTalosctl",                               // It selects the machine to bootstrap, and counts nothing.
 	}},
-	{"internal/survey.CountApprovedControlPlanes", []string{
-		"internal/disruption.Locker.AcquireDisruptiveLock", "internal/survey.Cache.ApprovedControlPlanes",
-	}},
+	{"internal/survey.countApproved", []string{"internal/survey.CountApprovedControlPlanes", "internal/survey.Cache.ApprovedControlPlanes"}},
+	{"internal/survey.CountApprovedControlPlanes", []string{"internal/disruption.Locker.AcquireDisruptiveLock"}},
 }
 
 // otherSide is what stands on the other side of the wire, or around the product: it may not import what is guarded.

@@ -254,7 +254,7 @@ var layout = map[string]layer{
 	"internal/kube/requeue":   {never: noTalosAPI},
 	"internal/controller/providerconfig": {
 		imports: []string{
-			"apis/v1alpha1", "internal/controller/wiring",
+			"apis/v1alpha1", "internal/controller/wiring", "internal/kube/ratelimit",
 		},
 		never: noTalosAPI,
 	},

@@ -16,7 +16,7 @@ const clientPackage = "sigs.k8s.io/controller-runtime/pkg/client"
 var cached = map[string]string{
 	"internal/survey.Surveyor.readCluster":       "only Cache.readObjects passes a cache, and its facts have the source Cache",
 	"internal/survey.Index":                      "it finds twins for status, and for a first judgement at admission",
-	"internal/webhook.newMachineWebhook":         "what it refuses is judged again, and controllers look before they send anything",
+	"internal/webhook.newCacheOnlyValidator":     "what it refuses is judged again, and controllers look before they send anything",
 	"internal/survey.FromStatus":                 "people are told in advance what they would be told, and nothing is done",
 	"internal/ichorctl.Call.connector":           "the client of ichorctl has no cache",
 	"internal/ichorctl/view.Read":                "the result is only displayed, never used in a decision",

@@ -230,7 +230,12 @@ func TestRolloutEnqueuesNextMachines(t *testing.T) {
 // TestDuplicateEnqueuesOriginalMachine: the machine that was there first, once. Both are blocked from then on, and would wake each other for ever.
 func TestDuplicateEnqueuesOriginalMachine(t *testing.T) {
 	fine := pinned("twin", "uuid-1")
-	cache := survey.NewWith(nil, kit.Unindexed{Reader: findsAmong(t, pinned("w-1", "uuid-1"), pinned("w-2", "uuid-2")).cached}, nil, nil).Cache()
+	cache := survey.NewWith(
+		nil,
+		kit.Unindexed{Reader: findsAmong(t, pinned("w-1", "uuid-1"), pinned("w-2", "uuid-2")).cached},
+		nil,
+		nil,
+	).Cache()
 	blocked := fine.DeepCopy()
 	blocked.SetConditions(xpv2.Condition{Type: v1alpha1.TypeReachable, Status: corev1.ConditionFalse, Reason: reasons.DuplicateUUID})
 	if got := wakes(duplicateHandler(cache), predicate.Funcs{}, fine, blocked); !slices.Equal(got, []string{"w-1"}) {

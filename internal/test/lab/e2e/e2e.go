@@ -26,9 +26,9 @@ const patience = 5 * time.Minute
 // A Part selects the steps to run.
 type Part string
 
-// Whole runs every check. Short runs the most common tasks. Times measures the composition of a large claim. Practice only installs the release,
-// and keeps the lab running for a user. Class creates machines on demand from a TalosMachineClass. Recovery replaces a failed control
-// plane as the manual describes.
+// Whole runs every check. Short runs the most common tasks. Times measures the composition of a large claim. Practice only installs the
+// release, and keeps the lab running for a user. Class creates machines on demand from a TalosMachineClass. Recovery replaces a failed
+// control plane as the manual describes.
 const (
 	Whole    Part = "whole"
 	Short    Part = "short"

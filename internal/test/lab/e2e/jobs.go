@@ -84,7 +84,12 @@ func (r jobRun) jobs() []job {
 		{name: "snapshot-cli", run: cli("operation", "run", string(v1alpha1.OperationSnapshot), "--wait")},
 		{name: "change", slots: r.slots(), run: patch("machine: {sysctls: {vm.swappiness: '17'}}")},
 		{name: "change-with-reboot", slots: r.slots(), awaitsPods: true, run: patch("machine: {env: {EXAMPLE: changed}}")},
-		{name: "talos-upgrade", slots: r.slots(), awaitsPods: true, run: edit(func(s *topology.TalosTopologySpec) { s.Versions.Talos = nextTalos })},
+		{
+			name:       "talos-upgrade",
+			slots:      r.slots(),
+			awaitsPods: true,
+			run:        edit(func(s *topology.TalosTopologySpec) { s.Versions.Talos = nextTalos }),
+		},
 		{name: "kubernetes-upgrade", slots: r.slots(), run: edit(func(s *topology.TalosTopologySpec) { s.Versions.Kubernetes = nextKubernetes })},
 		{name: "restore", run: func(ctx context.Context) error { return r.operate(ctx, v1alpha1.OperationRestore) }},
 		{name: "restore-cli", run: func(ctx context.Context) error {
@@ -117,7 +122,8 @@ func (e *E2E) runJobs(ctx context.Context, o JobOptions) (err error) {
 	if err := r.prepare(ctx, store); err != nil {
 		return err
 	}
-	table := fmt.Sprintf("\n%s with %d machines\n"+jobRow, e.claim.Kind, o.Size, "job", "total", "machines", "waits", "added", "share", "longest gaps")
+	table := fmt.Sprintf("\n%s with %d machines\n", e.claim.Kind, o.Size)
+	table += fmt.Sprintf(jobRow, "job", "total", "machines", "waits", "added", "share", "longest gaps")
 	defer func() { e.sayf("%s", table) }()
 	for i, j := range r.jobs() {
 		if i > 0 && len(o.Only) > 0 && !slices.Contains(o.Only, j.name) {
