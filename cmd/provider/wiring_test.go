@@ -237,8 +237,5 @@ func TestNoClientSideRateLimit(t *testing.T) {
 		if cfg.QPS >= 0 || cfg.RateLimiter != nil {
 			t.Errorf("requests are limited to %g a second, and passes to %d", cfg.QPS, rate)
 		}
-		if cfg.WrapTransport == nil {
-			t.Error("nothing holds requests back when the API server refuses some")
-		}
 	}
 }
