@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -303,15 +302,13 @@ type awaited struct {
 	kit.Unindexed
 
 	server client.Reader
-	// asked holds the context and the keys of each lookup.
-	asked sync.Map
 }
 
-func (a *awaited) Find(ctx context.Context, keys ...string) ([]v1alpha1.TalosMachine, error) {
-	if _, isRepeated := a.asked.LoadOrStore([2]any{ctx, strings.Join(keys, " ")}, nil); isRepeated {
-		return kit.Unindexed{Reader: a.server}.Find(ctx)
+func (a *awaited) Get(ctx context.Context, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
+	if _, isMachine := o.(*v1alpha1.TalosMachine); isMachine { // Only that wait gets a single machine.
+		return a.server.Get(ctx, key, o, opts...)
 	}
-	return a.Unindexed.Find(ctx)
+	return a.Unindexed.Get(ctx, key, o, opts...)
 }
 
 // newProcess begins with nothing in memory.
