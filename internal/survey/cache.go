@@ -219,7 +219,9 @@ func (c *Cache) buildEntry(
 	}
 	a := last
 	if a == nil || !a.isFresh(now, idleTTL) || !a.isFor(queried) {
-		a = queryCluster(ctx, access, o.cluster, queried, nodeSource{c.nodes(cluster), &c.surveyor.nodeLists}, now)
+		a = &clusterResponses{at: now, queried: queried}
+		a.observed, a.nodes = queryCluster(ctx, access, o.cluster, queried, facts.Cache, nodeSource{c.nodes(cluster), &c.surveyor.nodeLists})
+		a.idle = a.isClusterIdle()
 	}
 	f, err := c.surveyor.withHold(ctx, cluster, a.facts(ctx, o))
 	return newCacheEntry(now, f, a, access), err

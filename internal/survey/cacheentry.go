@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/singleflight"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -135,24 +134,6 @@ func (a *clusterResponses) isFor(machines []facts.Machine) bool {
 			a.MaintenanceAddress == b.MaintenanceAddress &&
 			a.Approved == b.Approved && a.Deleting == b.Deleting && a.Removed == b.Removed
 	})
-}
-
-// queryCluster queries the machines and the Kubernetes API concurrently.
-func queryCluster(
-	ctx context.Context,
-	access Access,
-	cluster *v1alpha1.TalosCluster,
-	machines []facts.Machine,
-	nodes nodeSource,
-	now time.Time,
-) *clusterResponses {
-	a := &clusterResponses{at: now, queried: machines}
-	var g errgroup.Group
-	g.Go(func() error { a.observed = queryMachines(ctx, access, machines, facts.Cache); return nil })
-	g.Go(func() error { a.nodes = readNodes(ctx, access, cluster, nodes); return nil })
-	_ = g.Wait() // Neither goroutine returns an error; failed reads become unknown facts.
-	a.idle = a.isClusterIdle()
-	return a
 }
 
 // isClusterIdle reports whether the responses show a healthy cluster with no change in progress.

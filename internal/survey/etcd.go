@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 // viewOf returns the etcd state that one machine's member reports. There is no view if the member did not report its status. Such a
@@ -25,7 +26,7 @@ func viewOf(m facts.Machine, s machineResponse) (facts.View, bool) {
 		Storage: st.Storage,
 		Size:    st.Size,
 		Unused:  st.Size - st.InUse,
-		Healthy: facts.Of(st.Leader != 0 && !slices.ContainsFunc(st.Errors, isFailure)),
+		Healthy: facts.Of(isHealthy(st)),
 		Members: facts.Unknown[[]facts.Member](s.members.Why()),
 	}
 	if list, ok := s.members.Get(); ok {
@@ -37,6 +38,21 @@ func viewOf(m facts.Machine, s machineResponse) (facts.View, bool) {
 		v.Members = facts.Of(members)
 	}
 	return v, true
+}
+
+func isHealthy(s talos.EtcdStatus) bool { return s.Leader != 0 && !slices.ContainsFunc(s.Errors, isFailure) }
+
+// isEtcdDown reports whether a control plane node has responded, but no etcd member is healthy.
+func isEtcdDown(seen []machineResponse) bool {
+	responded := false
+	for _, s := range seen {
+		if status, ok := s.status.Get(); ok && isHealthy(status) {
+			return false
+		}
+		live, _ := s.live.Get()
+		responded = responded || live.EtcdService.IsKnown()
+	}
+	return responded
 }
 
 // isFailure reports whether a member's error is a failure and not an alarm. Every member lists the alarms of all members among its

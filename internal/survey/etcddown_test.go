@@ -2,9 +2,13 @@ package survey
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"k8s.io/apimachinery/pkg/runtime"
 	kubefake "k8s.io/client-go/kubernetes/fake"
+	kubetesting "k8s.io/client-go/testing"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -114,6 +118,33 @@ func TestStoppedEtcdIsNotQueried(t *testing.T) {
 			}
 			if live, _ := f.Machines[0].Live.Get(); tc.stage != "" && tc.service != "" && !facts.Is(live.EtcdService, tc.service) {
 				t.Errorf("the etcd service is %v, want %q", live.EtcdService, tc.service)
+			}
+		})
+	}
+}
+
+// Without etcd, an API server holds each request. Every step of a restore would wait ten seconds for Nodes that it does not need.
+func TestNodesAreNotAwaitedWithoutEtcd(t *testing.T) {
+	for running, isKnown := range map[int]bool{0: false, 1: true} {
+		synctest.Test(t, func(t *testing.T) {
+			kube, respond := kubefake.NewClientset(), make(chan struct{})
+			kube.PrependReactor("list", "nodes", func(kubetesting.Action) (bool, runtime.Object, error) {
+				<-respond
+				return false, nil, nil
+			})
+			a := &fakeAccess{configured: threeMembers(), kube: kube}
+			for _, name := range []string{"cp-1", "cp-2", "cp-3"}[running:] {
+				a.configured["addr-"+name].Service.State = statePreparing
+			}
+			s, _ := surveyor(t, a, controlPlanes()...)
+			time.AfterFunc(nodeBudget/2, func() { close(respond) })
+			f, err := s.Cluster(t.Context(), home, "")
+			<-respond
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := f.Machines[0].Node; got.IsKnown() != isKnown {
+				t.Errorf("with %d healthy members, the Node is known: %t (%s)", running, got.IsKnown(), got.Why())
 			}
 		})
 	}

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -29,6 +30,28 @@ type machineResponse struct {
 	status  facts.Known[talos.EtcdStatus]
 	members facts.Known[[]talos.Member]
 	alarms  facts.Known[[]talos.Alarm]
+}
+
+// queryCluster queries the machines and the Kubernetes API concurrently.
+func queryCluster(
+	ctx context.Context, a Access, c *v1alpha1.TalosCluster, machines []facts.Machine, source facts.Source, from nodeSource,
+) ([]machineResponse, nodeReader) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	read := make(chan nodeReader, 1)
+	go func() { read <- readNodes(ctx, a, c, from) }()
+	seen := queryMachines(ctx, a, machines, source)
+	if !isEtcdDown(seen) {
+		return seen, <-read
+	}
+	wait, stop := context.WithTimeout(ctx, nodeBudgetWithoutEtcd)
+	defer stop()
+	select {
+	case nodes := <-read:
+		return seen, nodes
+	case <-wait.Done():
+		return seen, nodeReader{why: "cannot list the Nodes of the cluster: etcd has no healthy member"}
+	}
 }
 
 // queryMachines queries machines with limited concurrency. The responses are in the same order as the machines.

@@ -20,7 +20,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
@@ -95,6 +94,9 @@ const (
 
 	// nodeBudget limits the duration of queries to the Kubernetes API of the cluster.
 	nodeBudget = 10 * time.Second
+
+	// nodeBudgetWithoutEtcd is the time that remains for those queries once etcd is known to be down. An API server then holds each request.
+	nodeBudgetWithoutEtcd = 500 * time.Millisecond
 )
 
 // ReconcileTimeout is the deadline for a reconcile that surveys a cluster. It covers one machine, a cache refresh, a survey and a step,
@@ -170,15 +172,7 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	}
 
 	asked := o.machinesToQuery(target)
-	var seen []machineResponse
-	var nodes nodeReader
-	var g errgroup.Group
-	g.Go(func() error { seen = queryMachines(ctx, access, asked, facts.Survey); return nil })
-	g.Go(func() error {
-		nodes = readNodes(ctx, access, o.cluster, nodeSource{lists: &s.nodeLists})
-		return nil
-	})
-	_ = g.Wait() // Neither goroutine returns an error; failed reads become unknown facts.
+	seen, nodes := queryCluster(ctx, access, o.cluster, asked, facts.Survey, nodeSource{lists: &s.nodeLists})
 	if nodes.why == "" && hasFinishedReset(asked, seen, target) {
 		// The kubelet may have registered its Node after the first list. It cannot do so in maintenance mode.
 		nodes = readNodes(ctx, access, o.cluster, nodeSource{lists: &s.nodeLists})
