@@ -68,7 +68,7 @@ func providerConfigRef(cluster *v1alpha1.TalosCluster) *xpv2.ProviderConfigRefer
 // resolveConfig reads the ProviderConfig of a cluster. If lenient is true, a missing ProviderConfig yields the defaults.
 func (c *Connector) resolveConfig(ctx context.Context, cluster *v1alpha1.TalosCluster, lenient bool) (resolvedConfig, error) {
 	ref := providerConfigRef(cluster)
-	spec, version, err := c.getConfigSpec(ctx, cluster.GetNamespace(), ref)
+	spec, version, err := c.ConfigSpec(ctx, cluster)
 	if kerrors.IsNotFound(err) && lenient {
 		return resolvedConfig{settings: settingsOf(v1alpha1.ProviderConfigSpec{}), version: "defaults"}, nil
 	}
@@ -102,17 +102,16 @@ func (c *Connector) resolveConfig(ctx context.Context, cluster *v1alpha1.TalosCl
 	return out, nil
 }
 
-// getConfigSpec returns the spec of a ProviderConfig or ClusterProviderConfig, and a version that changes with the spec.
-func (c *Connector) getConfigSpec(
-	ctx context.Context, namespace string, ref *xpv2.ProviderConfigReference,
-) (v1alpha1.ProviderConfigSpec, string, error) {
+// ConfigSpec returns the spec of the provider config of a cluster, and a version that changes with the spec.
+func (c *Connector) ConfigSpec(ctx context.Context, cluster *v1alpha1.TalosCluster) (v1alpha1.ProviderConfigSpec, string, error) {
+	ref := providerConfigRef(cluster)
 	var o client.Object
 	var spec *v1alpha1.ProviderConfigSpec
 	nn := types.NamespacedName{Name: ref.Name}
 	switch ref.Kind {
 	case v1alpha1.ProviderConfigKind:
 		p := &v1alpha1.ProviderConfig{}
-		o, spec, nn.Namespace = p, &p.Spec, namespace
+		o, spec, nn.Namespace = p, &p.Spec, cluster.GetNamespace()
 	case v1alpha1.ClusterProviderConfigKind:
 		p := &v1alpha1.ClusterProviderConfig{}
 		o, spec = p, &p.Spec.ProviderConfigSpec

@@ -50,7 +50,7 @@ func (c *Connector) SnapshotStore(
 	cluster *v1alpha1.TalosCluster,
 ) (snapshotstore.Store, *v1alpha1.SnapshotStore, error) {
 	ref := providerConfigRef(cluster)
-	spec, _, err := c.getConfigSpec(ctx, cluster.GetNamespace(), ref)
+	spec, _, err := c.ConfigSpec(ctx, cluster)
 	switch s := spec.Snapshots; {
 	case err != nil:
 		return nil, nil, fmt.Errorf("cannot get %s %q: %w", ref.Kind, ref.Name, err)

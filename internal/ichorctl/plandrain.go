@@ -48,7 +48,7 @@ func (c *Call) drainBlockers(ctx context.Context, key types.NamespacedName, mach
 	if err != nil {
 		return nil, err
 	}
-	config, err := providerConfigOf(ctx, kube, cluster)
+	config, _, err := c.connector(kube).ConfigSpec(ctx, cluster)
 	if err != nil {
 		return nil, fmt.Errorf("cannot get the drain settings of the provider config: %w", err)
 	}

@@ -48,7 +48,8 @@ clusters: [{name: c, cluster: {server: %q}}], users: [{name: u, user: {exec: {co
 		ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "connection"}, Data: map[string][]byte{"kubeconfig": []byte(kubeconfig)},
 	}
 	c := &Call{kube: kit.FakeIndexed(t)}
-	for _, o := range []client.Object{cluster, secret} {
+	config := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	for _, o := range []client.Object{config, cluster, secret} {
 		if err := c.kube.Create(t.Context(), o); err != nil {
 			t.Fatal(err)
 		}

@@ -172,7 +172,7 @@ func (c *Call) nameTargets(ctx context.Context, o *v1alpha1.TalosOperation) erro
 // caller may lack the permissions for a plan, and the provider checks the operation again.
 func (c *Call) previewOperation(ctx context.Context, o *v1alpha1.TalosOperation, of *v1alpha1.TalosCluster) error {
 	if k := o.Spec.Kind; (k == v1alpha1.OperationSnapshot || k == v1alpha1.OperationRestore) && of.GetProviderConfigReference() != nil {
-		if config, err := providerConfigOf(ctx, c.kube, of); err == nil && config.Snapshots == nil {
+		if config, _, err := c.connector(c.kube).ConfigSpec(ctx, of); err == nil && config.Snapshots == nil {
 			ref := of.GetProviderConfigReference()
 			return fmt.Errorf("%s has no snapshot store. Set spec.snapshots of %s %q first", displayName(of), ref.Kind, ref.Name)
 		}

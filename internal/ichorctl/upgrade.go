@@ -81,7 +81,7 @@ func (c *Call) planUpgrade(ctx context.Context, name string, to v1alpha1.Cluster
 	}
 	p, err := c.evaluateOperation(ctx, op)
 	rollout := d.Cluster.Spec.ForProvider.Rollout
-	p.Steps = slices.Insert(upgradeSteps(to.Talos != "", rollout.SyncUserManifests), 2, c.snapshotStep(ctx, after))
+	p.Steps = append([]string{"run preflight checks", "pull the images", c.snapshotStep(ctx, after)}, upgradeSteps(after, to)...)
 	if opens, _ := spec.NextWindow(rollout.Windows, c.Clock.Now()); opens.After(c.Clock.Now()) && p.Verdict == v1alpha1.PlanReady {
 		p.Verdict, p.Reason = v1alpha1.PlanBlocked, reasons.OutsideWindow
 		p.Message = "Upgrades start only within rollout.windows. The next window opens at " + opens.UTC().Format(time.RFC3339)
@@ -97,7 +97,7 @@ func (c *Call) snapshotStep(ctx context.Context, of *v1alpha1.TalosCluster) stri
 		slices.ContainsFunc(running.Kubernetes, func(v string) bool { return compat.Minor(v) != compat.Minor(to.Kubernetes) })
 	stopsEtcd := of.Spec.ForProvider.ControlPlane.Count == 1 &&
 		slices.ContainsFunc(running.Talos, func(v string) bool { return v != to.Talos })
-	switch config, err := providerConfigOf(ctx, c.kube, of); {
+	switch config, _, err := c.connector(c.kube).ConfigSpec(ctx, of); {
 	case !isIrreversible && !stopsEtcd:
 		return "take no etcd snapshot, because this upgrade is reversible"
 	case err != nil:
@@ -113,12 +113,16 @@ func followsUpgrade(m *v1alpha1.TalosMachine) bool {
 	return m.GetCondition(xpv2.TypeReady).Status == corev1.ConditionTrue && !meta.IsPaused(m) && !m.IsLeaving()
 }
 
-func upgradeSteps(isTalos, syncsUserManifests bool) []string {
-	steps := []string{"run preflight checks", "pull the images", "API servers, one control plane node at a time", "kubelets"}
-	if isTalos {
-		steps = append(steps[:2], "install", "drain", "reboot", "verify health")
+// upgradeSteps returns the steps for each version that was requested, or that a machine does not run yet.
+func upgradeSteps(of *v1alpha1.TalosCluster, requested v1alpha1.ClusterVersions) (steps []string) {
+	to, running := of.DesiredVersions(), of.Status.AtProvider.Versions
+	if requested.Talos != "" || slices.ContainsFunc(running.Talos, func(v string) bool { return v != to.Talos }) {
+		steps = []string{"install", "drain", "reboot", "verify health"}
 	}
-	if steps = append(steps, "finally CoreDNS and kube-proxy"); syncsUserManifests {
+	if steps == nil || requested.Kubernetes != "" || slices.ContainsFunc(running.Kubernetes, func(v string) bool { return v != to.Kubernetes }) {
+		steps = append(steps, "API servers, one control plane node at a time", "kubelets")
+	}
+	if steps = append(steps, "finally CoreDNS and kube-proxy"); of.Spec.ForProvider.Rollout.SyncUserManifests {
 		steps = append(steps, "overwrite the objects of inline and extra manifests")
 	}
 	return steps

@@ -20,22 +20,6 @@ import (
 // workloadTimeout limits each request to the workload cluster.
 const workloadTimeout = 10 * time.Second
 
-// providerConfigOf returns the settings of the provider config that a cluster uses.
-func providerConfigOf(ctx context.Context, kube client.WithWatch, c *v1alpha1.TalosCluster) (v1alpha1.ProviderConfigSpec, error) {
-	ref := c.GetProviderConfigReference()
-	switch {
-	case ref == nil:
-		return v1alpha1.ProviderConfigSpec{}, nil
-	case ref.Kind == v1alpha1.ClusterProviderConfigKind:
-		config := &v1alpha1.ClusterProviderConfig{}
-		err := kube.Get(ctx, types.NamespacedName{Name: ref.Name}, config)
-		return config.Spec.ProviderConfigSpec, err
-	}
-	config := &v1alpha1.ProviderConfig{}
-	err := kube.Get(ctx, types.NamespacedName{Namespace: c.GetNamespace(), Name: ref.Name}, config)
-	return config.Spec, err
-}
-
 // readCredential returns one key of the connection Secret of a cluster.
 func readCredential(ctx context.Context, kube client.WithWatch, c *v1alpha1.TalosCluster, key credential) ([]byte, error) {
 	ref := c.GetWriteConnectionSecretToReference()
