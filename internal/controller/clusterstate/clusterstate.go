@@ -12,7 +12,6 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -114,8 +113,8 @@ func (p *Publisher) watch(mgr ctrl.Manager, o controller.Options, name string, k
 	o.MaxConcurrentReconciles = 2 // These reconciles never wait for a machine, and each idle worker costs a stack.
 	b := ctrl.NewControllerManagedBy(mgr).Named(name + "." + v1alpha1.Group).WithOptions(o)
 	for _, kind := range kinds {
-		events := ratelimit.Coalesce(handler.EnqueueRequestsFromMapFunc(clusterOf), p.delayOf)
-		b = b.Watches(kind, events, builder.WithPredicates(ratelimit.SkipInitialList(), predicate.ResourceVersionChangedPredicate{}))
+		b = b.Watches(kind, Events(p.Kube, headStart),
+			builder.WithPredicates(ratelimit.SkipInitialList(), predicate.ResourceVersionChangedPredicate{}))
 	}
 	if err := b.Complete(p.Shard.Wrap(p.Kube, &v1alpha1.TalosCluster{}, p)); err != nil {
 		return fmt.Errorf("cannot set up the controller for the state of clusters: %w", err)
@@ -123,24 +122,22 @@ func (p *Publisher) watch(mgr ctrl.Manager, o controller.Options, name string, k
 	return nil
 }
 
-func (p *Publisher) delayOf(ctx context.Context, r reconcile.Request) int {
-	c := &v1alpha1.TalosCluster{}
-	if p.Kube.Get(ctx, r.NamespacedName, c, client.UnsafeDisableDeepCopy) != nil || c.Status.AtProvider.Rollout == nil {
-		return headStart
-	}
-	return headStart + c.Status.AtProvider.Rollout.Machines
+// Events returns the handler that enqueues the cluster of an object. It coalesces the events of a large cluster. extra is added to
+// the number of machines, which determines the delay.
+func Events(cached client.Client, extra int) handler.EventHandler {
+	return ratelimit.Coalesce(handler.EnqueueRequestsFromMapFunc(ClusterOf), func(ctx context.Context, r reconcile.Request) int {
+		c := &v1alpha1.TalosCluster{}
+		if cached.Get(ctx, r.NamespacedName, c, client.UnsafeDisableDeepCopy) != nil || c.Status.AtProvider.Rollout == nil {
+			return extra
+		}
+		return extra + c.Status.AtProvider.Rollout.Machines
+	})
 }
 
-func clusterOf(_ context.Context, o client.Object) []reconcile.Request {
-	name := o.GetName()
-	switch o := o.(type) {
-	case *v1alpha1.TalosMachine:
-		name = o.ClusterName()
-	case *v1alpha1.TalosOperation:
-		name = o.Spec.ClusterRef.Name
+// ClusterOf maps an object to the TalosCluster that it belongs to.
+func ClusterOf(_ context.Context, o client.Object) []reconcile.Request {
+	if key := shard.ClusterOf(o); key.Name != "" {
+		return []reconcile.Request{{NamespacedName: key}}
 	}
-	if name == "" {
-		return nil
-	}
-	return []reconcile.Request{{NamespacedName: types.NamespacedName{Namespace: o.GetNamespace(), Name: name}}}
+	return nil
 }

@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/controller/clusterstate"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
@@ -55,12 +56,11 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	if err := shard.CountStates(mgr, o.Options, o.Shard, &v1alpha1.TalosClusterList{}); err != nil {
 		return err
 	}
-	ofMachines := ratelimit.Coalesce(handler.EnqueueRequestsFromMapFunc(clusterOfMachine), machineCount(mgr.GetClient()))
 	err = ctrl.NewControllerManagedBy(mgr).
 		Named(controllerName).
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosCluster{}, o.ForControllerRuntime())).
 		For(&v1alpha1.TalosCluster{}, builder.WithPredicates(wiring.NeedsReconcile())).
-		Watches(&v1alpha1.TalosMachine{}, ofMachines, builder.WithPredicates(ratelimit.SkipInitialList())).
+		Watches(&v1alpha1.TalosMachine{}, clusterstate.Events(mgr.GetClient(), 0), builder.WithPredicates(ratelimit.SkipInitialList())).
 		Watches(&coordinationv1.Lease{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel),
 			builder.WithPredicates(holderChanged(), ratelimit.SkipInitialList())).
 		// Watch only metadata, so that private keys are never cached.
@@ -90,26 +90,6 @@ func newReconciler(mgr ctrl.Manager, o wiring.Options, conn *connector, record e
 		managed.WithPollJitterHook(o.PollInterval/10),
 	)
 	return managed.NewReconciler(publishingManager{mgr}, resource.ManagedKind(v1alpha1.TalosClusterGroupVersionKind), opts...)
-}
-
-// clusterOfMachine maps a TalosMachine to the TalosCluster that it belongs to.
-func clusterOfMachine(_ context.Context, o client.Object) []reconcile.Request {
-	m, ok := o.(*v1alpha1.TalosMachine)
-	if !ok || m.ClusterName() == "" {
-		return nil
-	}
-	return []reconcile.Request{{NamespacedName: types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}}}
-}
-
-// machineCount returns a function that reads the number of machines from the status of a cluster.
-func machineCount(cached client.Client) func(context.Context, reconcile.Request) int {
-	return func(ctx context.Context, r reconcile.Request) int {
-		c := &v1alpha1.TalosCluster{}
-		if cached.Get(ctx, r.NamespacedName, c, client.UnsafeDisableDeepCopy) != nil || c.Status.AtProvider.Rollout == nil {
-			return 0
-		}
-		return c.Status.AtProvider.Rollout.Machines
-	}
 }
 
 // clusterOfLabel maps a Secret or a Lease to the TalosCluster in its cluster label.

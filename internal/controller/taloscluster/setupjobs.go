@@ -18,6 +18,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
+	"github.com/maesh/provider-ichor/internal/controller/clusterstate"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
 )
@@ -46,7 +47,7 @@ func setupJobs(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies, e exte
 			),
 		newJob("credentials", only(hasLimitedCredentials), starts).
 			WatchesMetadata(&corev1.Secret{}, withCredentials(kube, clusterOfLabel), changes).
-			Watches(&v1alpha1.TalosMachine{}, withCredentials(kube, clusterOfMachine), specs).
+			Watches(&v1alpha1.TalosMachine{}, withCredentials(kube, clusterstate.ClusterOf), specs).
 			Complete(
 				run(credentialsJob{kube: kube, uncached: e.uncached, pkiStore: e.pkiStore, clock: o.Clock, record: e.record, poll: o.PollInterval}),
 			),

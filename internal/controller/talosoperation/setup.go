@@ -18,6 +18,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
 	"github.com/maesh/provider-ichor/internal/kube/requeue"
+	"github.com/maesh/provider-ichor/internal/kube/shard"
 )
 
 const name = "talosoperation." + v1alpha1.Group
@@ -55,13 +56,13 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		).
 		Watches(
 			&v1alpha1.TalosMachine{},
-			handler.EnqueueRequestsFromMapFunc(r.operationsForMachine),
+			handler.EnqueueRequestsFromMapFunc(r.unfinishedOperations),
 			builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.SkipInitialList()),
 		).
 		// The labels of a cluster determine which replica runs its operations.
 		Watches(
 			&v1alpha1.TalosCluster{},
-			handler.EnqueueRequestsFromMapFunc(r.operationsForCluster),
+			handler.EnqueueRequestsFromMapFunc(r.unfinishedOperations),
 			builder.WithPredicates(resource.DesiredStateChanged()),
 		).
 		Complete(o.Shard.Wrap(mgr.GetClient(), &v1alpha1.TalosOperation{}, r))
@@ -71,29 +72,16 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	return d.States.WatchOperations(mgr, o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosCluster{}, o.ForControllerRuntime()))
 }
 
-// operationsForMachine maps a TalosMachine to the unfinished operations of its cluster, which may be waiting for the control plane count
-// to change.
-func (r *reconciler) operationsForMachine(ctx context.Context, o client.Object) []reconcile.Request {
-	m, ok := o.(*v1alpha1.TalosMachine)
-	if !ok {
-		return nil
-	}
-	return r.unfinishedOperations(ctx, m.GetNamespace(), m.ClusterName())
-}
-
-// operationsForCluster maps a TalosCluster to its unfinished operations.
-func (r *reconciler) operationsForCluster(ctx context.Context, c client.Object) []reconcile.Request {
-	return r.unfinishedOperations(ctx, c.GetNamespace(), c.GetName())
-}
-
-func (r *reconciler) unfinishedOperations(ctx context.Context, namespace, cluster string) []reconcile.Request {
+// unfinishedOperations maps a TalosCluster or a TalosMachine to the unfinished operations of that cluster, which may be waiting for the
+// control plane count to change.
+func (r *reconciler) unfinishedOperations(ctx context.Context, o client.Object) []reconcile.Request {
 	l := &v1alpha1.TalosOperationList{}
-	if err := r.kube.List(ctx, l, client.InNamespace(namespace)); err != nil {
+	if err := r.kube.List(ctx, l, client.InNamespace(o.GetNamespace())); err != nil {
 		return nil // Unfinished operations are requeued periodically.
 	}
 	var requests []reconcile.Request
 	for i := range l.Items {
-		if op := &l.Items[i]; op.Spec.ClusterRef.Name == cluster && op.Status.FinishedAt == nil {
+		if op := &l.Items[i]; clusterOf(op) == shard.ClusterOf(o) && op.Status.FinishedAt == nil {
 			requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(op)})
 		}
 	}

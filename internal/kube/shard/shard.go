@@ -55,16 +55,15 @@ func (s Shard) Wrap(kube client.Client, kind client.Object, next reconcile.Recon
 		return next
 	}
 	return reconcile.Func(func(ctx context.Context, r reconcile.Request) (reconcile.Result, error) {
-		o, ok := kind.DeepCopyObject().(client.Object)
-		if !ok {
-			return reconcile.Result{}, fmt.Errorf("%T is not a client.Object", kind)
-		}
-		if err := kube.Get(ctx, r.NamespacedName, o); err != nil {
-			return reconcile.Result{}, client.IgnoreNotFound(err)
+		o, _ := kind.DeepCopyObject().(client.Object)
+		if err := kube.Get(ctx, r.NamespacedName, o); kerrors.IsNotFound(err) {
+			return next.Reconcile(ctx, r) // It ends the work that this replica still does for the deleted object.
+		} else if err != nil {
+			return reconcile.Result{}, err
 		}
 		// Register the reconcile before checking ownership. Either a concurrent release sees this reconcile, or this reconcile sees the drain
 		// label.
-		defer s.work.startReconcile(clusterOf(o))()
+		defer s.work.startReconcile(ClusterOf(o))()
 		ours, err := s.Has(ctx, kube, o)
 		switch c, isCluster := o.(*v1alpha1.TalosCluster); {
 		case err != nil:
@@ -81,7 +80,7 @@ func (s Shard) Wrap(kube client.Client, kind client.Object, next reconcile.Recon
 // releaseObject drops the local state of an object that another replica owns. It requeues the object if work is still in progress or if
 // ownership can change without an event.
 func (s Shard) releaseObject(o client.Object) reconcile.Result {
-	if settled := s.work.release(o); !settled || (s.ring != nil && clusterOf(o).Name == "") {
+	if settled := s.work.release(o); !settled || (s.ring != nil && ClusterOf(o).Name == "") {
 		return reconcile.Result{RequeueAfter: time.Minute}
 	}
 	return reconcile.Result{}
@@ -99,7 +98,7 @@ func (s Shard) has(ctx context.Context, kube client.Client, o client.Object, fir
 		return true, nil
 	}
 	c, isCluster := o.(*v1alpha1.TalosCluster)
-	if key := clusterOf(o); !isCluster && key.Name != "" {
+	if key := ClusterOf(o); !isCluster && key.Name != "" {
 		c = &v1alpha1.TalosCluster{}
 		err := kube.Get(ctx, key, c, client.UnsafeDisableDeepCopy)
 		if client.IgnoreNotFound(err) != nil {
@@ -126,10 +125,7 @@ func (s Shard) Filter(ctx context.Context, kube client.Client, l client.ObjectLi
 	var kept []runtime.Object
 	first := sync.OnceValues(func() (bool, error) { return s.ring.isFirst(ctx, kube) }) // This queries the API server.
 	err := meta.EachListItem(l, func(item runtime.Object) error {
-		o, ok := item.(client.Object)
-		if !ok {
-			return fmt.Errorf("%T is not a client.Object", item)
-		}
+		o, _ := item.(client.Object)
 		ours, err := s.has(ctx, kube, o, first)
 		if ours {
 			kept = append(kept, item)
@@ -142,8 +138,8 @@ func (s Shard) Filter(ctx context.Context, kube client.Client, l client.ObjectLi
 	return meta.SetList(l, kept)
 }
 
-// clusterOf returns the key of the cluster that an object belongs to. The name is empty if there is no cluster.
-func clusterOf(o client.Object) client.ObjectKey {
+// ClusterOf returns the key of the cluster that an object belongs to. The name is empty if there is no cluster.
+func ClusterOf(o client.Object) client.ObjectKey {
 	key := client.ObjectKey{Namespace: o.GetNamespace()}
 	switch o := o.(type) {
 	case *v1alpha1.TalosCluster:
