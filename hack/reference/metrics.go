@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"go/ast"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -21,24 +22,13 @@ func writeMetrics(w io.Writer) error {
 	for _, f := range files {
 		ast.Inspect(f, func(n ast.Node) bool {
 			call, ok := n.(*ast.CallExpr)
-			if !ok || len(call.Args) != 2 {
+			if !ok || !slices.Contains([]string{"counter", "gauge"}, fmt.Sprint(call.Fun)) {
 				return true
 			}
-			opts, ok := call.Args[0].(*ast.CompositeLit)
-			if !ok {
-				return true
-			}
-			fields := map[string]string{}
-			for _, e := range opts.Elts {
-				if kv, ok := e.(*ast.KeyValueExpr); ok {
-					fields[fmt.Sprint(kv.Key)], _ = evaluate(kv.Value, values)
-				}
-			}
-			if fields["Name"] == "" || fields["Help"] == "" {
-				return true
-			}
+			name, _ := evaluate(call.Args[0], values)
+			help, _ := evaluate(call.Args[2], values)
 			found++
-			fmt.Fprintf(w, "| `%s_%s%s` | %s |\n", fields["Namespace"], fields["Name"], labels(call.Args[1]), tableCell(fields["Help"]))
+			fmt.Fprintf(w, "| `ichor_%s%s` | %s |\n", name, labels(call.Args[1]), tableCell(help))
 			return true
 		})
 	}

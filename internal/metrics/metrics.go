@@ -13,112 +13,50 @@ import (
 const namespace = "ichor"
 
 var (
-	removals = prometheus.NewCounterVec(prometheus.CounterOpts{
-		Namespace: namespace,
-		Name:      "removals_total",
-		Help:      "Number of completed machine removal steps, by step.",
-	}, []string{"step"})
-
-	refusals = prometheus.NewCounterVec(prometheus.CounterOpts{
-		Namespace: namespace,
-		Name:      "refusals_total",
-		Help:      "Number of disruptions that a guard refused, by reason. A refusal that persists is counted once.",
-	}, []string{"reason"})
-
-	bootstraps = prometheus.NewCounterVec(prometheus.CounterOpts{
-		Namespace: namespace,
-		Name:      "bootstraps_total",
-		Help:      "Number of Bootstrap calls for a cluster. A value above 1 means that the call was repeated on the same machine.",
-	}, []string{"namespace", "cluster"})
-
-	lockHeld = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: namespace,
-		Name:      "lock_held",
-		Help: "1 while the cluster lock is held, and absent otherwise. The holder label is the kind of the holder, or kind/name after " +
-			"ten minutes.",
-	}, []string{"namespace", "cluster", "holder"})
-
-	voters = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: namespace,
-		Name:      "etcd_voters",
-		Help: "Number of etcd voters in a cluster, by health (true, false, or out_of_service if it is down for a repair). " +
-			"Absent while the number is unknown.",
-	}, []string{"namespace", "cluster", "healthy"})
-
-	clusterState = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: namespace,
-		Name:      "cluster_state",
-		Help:      "1 for the state that a TalosCluster publishes: Healthy, Changing, Waiting, Blocked or Degraded.",
-	}, []string{"namespace", "cluster", "state"})
-
-	outOfService = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: namespace,
-		Name:      "machines_out_of_service",
-		Help:      "Number of machines in a cluster that are out of service.",
-	}, []string{"namespace", "cluster"})
-
-	etcdUnreachable = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: namespace,
-		Name:      "etcd_unreachable",
-		Help: "1 while no control plane node of a cluster returns the etcd member list, otherwise 0. A cluster that is being " +
-			"created reports 0.",
-	}, []string{"namespace", "cluster"})
-
-	etcdSplit = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: namespace,
-		Name:      "etcd_split",
-		Help:      "1 while the control plane nodes of a cluster serve two different etcd clusters, otherwise 0.",
-	}, []string{"namespace", "cluster"})
-
-	rollout = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: namespace,
-		Name:      "rollout_machines",
-		Help:      "Number of machines in a cluster, by rollout state: updated, pending, or failed (the change was reverted).",
-	}, []string{"namespace", "cluster", "state"})
-
-	rolloutSince = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: namespace,
-		Name:      "rollout_since_timestamp_seconds",
-		Help:      "Unix time at which the current rollout of a cluster started. Absent while all machines are up to date.",
-	}, []string{"namespace", "cluster"})
-
-	snapshotTaken = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: namespace,
-		Name:      "etcd_snapshot_timestamp_seconds",
-		Help: "Unix time of the latest etcd snapshot of a cluster with a snapshot store, or of the cluster's creation if it has no " +
-			"snapshot.",
-	}, []string{"namespace", "cluster"})
-
-	snapshotDue = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: namespace,
-		Name:      "etcd_snapshot_due_timestamp_seconds",
-		Help:      "Unix time at which the next scheduled etcd snapshot is due, counted from the latest snapshot.",
-	}, []string{"namespace", "cluster"})
-
-	backedUp = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: namespace,
-		Name:      "backed_up",
-		Help:      "1 while the condition BackedUp of a cluster is true, otherwise 0. The reason label is the reason of that condition.",
-	}, []string{"namespace", "cluster", "reason"})
-
-	credentialsExpiry = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: namespace,
-		Name:      "credentials_expiry_timestamp_seconds",
-		Help:      "Unix time at which the published kubeconfig and talosconfig of a cluster expire.",
-	}, []string{"namespace", "cluster"})
-
-	observed = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: namespace,
-		Name:      "observed_machines",
-		Help:      "Number of machines that this replica manages, by how it detects changes: watch, or poll if the machine cannot be watched.",
-	}, []string{"by"})
-
-	overdue = prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Namespace: namespace,
-		Name:      "pass_overdue_seconds",
-		Help:      "Delay of the most overdue reconcile in seconds, by controller.",
-	}, []string{"controller"})
+	removals = counter("removals_total", []string{"step"},
+		"Number of completed machine removal steps, by step.")
+	refusals = counter("refusals_total", []string{"reason"},
+		"Number of disruptions that a guard refused, by reason. A refusal that persists is counted once.")
+	bootstraps = counter("bootstraps_total", []string{"namespace", "cluster"},
+		"Number of Bootstrap calls for a cluster. A value above 1 means that the call was repeated on the same machine.")
+	lockHeld = gauge("lock_held", []string{"namespace", "cluster", "holder"},
+		"1 while the cluster lock is held, and absent otherwise. The holder label is the kind of the holder, or kind/name after ten minutes.")
+	voters = gauge("etcd_voters", []string{"namespace", "cluster", "healthy"},
+		"Number of etcd voters in a cluster, by health (true, false, or out_of_service if it is down for a repair). Absent while the "+
+			"number is unknown.")
+	clusterState = gauge("cluster_state", []string{"namespace", "cluster", "state"},
+		"1 for the state that a TalosCluster publishes: Healthy, Changing, Waiting, Blocked or Degraded.")
+	outOfService = gauge("machines_out_of_service", []string{"namespace", "cluster"},
+		"Number of machines in a cluster that are out of service.")
+	etcdUnreachable = gauge("etcd_unreachable", []string{"namespace", "cluster"},
+		"1 while no control plane node of a cluster returns the etcd member list, otherwise 0. A cluster that is being created reports 0.")
+	etcdSplit = gauge("etcd_split", []string{"namespace", "cluster"},
+		"1 while the control plane nodes of a cluster serve two different etcd clusters, otherwise 0.")
+	rollout = gauge("rollout_machines", []string{"namespace", "cluster", "state"},
+		"Number of machines in a cluster, by rollout state: updated, pending, or failed (the change was reverted).")
+	rolloutSince = gauge("rollout_since_timestamp_seconds", []string{"namespace", "cluster"},
+		"Unix time at which the current rollout of a cluster started. Absent while all machines are up to date.")
+	snapshotTaken = gauge("etcd_snapshot_timestamp_seconds", []string{"namespace", "cluster"},
+		"Unix time of the latest etcd snapshot of a cluster with a snapshot store, or of the cluster's creation if it has no snapshot.")
+	snapshotDue = gauge("etcd_snapshot_due_timestamp_seconds", []string{"namespace", "cluster"},
+		"Unix time at which the next scheduled etcd snapshot is due, counted from the latest snapshot.")
+	backedUp = gauge("backed_up", []string{"namespace", "cluster", "reason"},
+		"1 while the condition BackedUp of a cluster is true, otherwise 0. The reason label is the reason of that condition.")
+	credentialsExpiry = gauge("credentials_expiry_timestamp_seconds", []string{"namespace", "cluster"},
+		"Unix time at which the published kubeconfig and talosconfig of a cluster expire.")
+	observed = gauge("observed_machines", []string{"by"},
+		"Number of machines that this replica manages, by how it detects changes: watch, or poll if the machine cannot be watched.")
+	overdue = gauge("pass_overdue_seconds", []string{"controller"},
+		"Delay of the most overdue reconcile in seconds, by controller.")
 )
+
+func counter(name string, labels []string, help string) *prometheus.CounterVec {
+	return prometheus.NewCounterVec(prometheus.CounterOpts{Namespace: namespace, Name: name, Help: help}, labels)
+}
+
+func gauge(name string, labels []string, help string) *prometheus.GaugeVec {
+	return prometheus.NewGaugeVec(prometheus.GaugeOpts{Namespace: namespace, Name: name, Help: help}, labels)
+}
 
 // Register registers every metric of this package. It initializes the refusal counter of each reason to zero, because Prometheus detects
 // an increase only in an existing series. Otherwise, the first refusal would not trigger an alert.

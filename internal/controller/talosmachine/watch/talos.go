@@ -198,6 +198,7 @@ func (w *Machines) handleWatchEnd(ctx, base context.Context, mg client.Object, i
 			w.backoff.Next(string(id), w.clock.Now())
 		}
 		w.forget(id)
+		w.recordMetrics()
 	}
 	w.mu.Unlock()
 	w.wakeCluster(is)
