@@ -146,9 +146,6 @@ func TestCredentialsFromThePKI(t *testing.T) {
 	if k, err := a.Kubernetes(); err != nil || k == nil {
 		t.Errorf("Kubernetes: %v", err)
 	}
-	if got := a.Machine("192.0.2.11").Address(); got != "192.0.2.11" {
-		t.Errorf("address: got %q", got)
-	}
 }
 
 func TestDefaultSettings(t *testing.T) {

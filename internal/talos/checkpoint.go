@@ -29,8 +29,6 @@ func (c *Client) Checkpoint(ctx context.Context) (string, error) {
 // SetCheckpoint stores a value on the system disk. Talos rewrites all of META from its memory, so a call between an installation and the
 // reboot erases the tag with which Talos reverts a failed upgrade.
 func (c *Client) SetCheckpoint(ctx context.Context, value string) error {
-	return c.write(ctx, "write the checkpoint", func(ctx context.Context, at *conn) error {
-		_, err := at.machine.MetaWrite(ctx, &machineapi.MetaWriteRequest{Key: checkpointKey, Value: []byte(value)})
-		return err
-	})
+	return write(ctx, c, "write the checkpoint", 0, service.MetaWrite,
+		&machineapi.MetaWriteRequest{Key: checkpointKey, Value: []byte(value)})
 }

@@ -1,6 +1,9 @@
 package talos
 
 import (
+	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"google.golang.org/grpc"
+
 	"context"
 	"errors"
 	"fmt"
@@ -21,9 +24,6 @@ type Client struct {
 	request     time.Duration
 	dial        time.Duration
 }
-
-// Address returns the address of the machine as the caller specified it.
-func (c *Client) Address() string { return c.address }
 
 // WithTimeouts returns a copy of the client with different request and dial timeouts. A zero value keeps the current timeout.
 func (c *Client) WithTimeouts(request, dial time.Duration) *Client {
@@ -60,14 +60,17 @@ type privateDeadline struct {
 
 func (privateDeadline) Deadline() (time.Time, bool) { return time.Time{}, false }
 
-// write makes a mutating call. The call is never retried.
-func (c *Client) write(ctx context.Context, op string, f func(context.Context, *conn) error) error {
-	return c.call(ctx, op, attempt{timeout: c.request, write: true}, f)
-}
+type service = machineapi.MachineServiceClient
 
-// slowWrite makes a mutating call with a timeout of at least the given duration.
-func (c *Client) slowWrite(ctx context.Context, op string, atLeast time.Duration, f func(context.Context, *conn) error) error {
-	return c.call(ctx, op, attempt{timeout: max(atLeast, c.request), write: true}, f)
+// write makes a mutating call with a timeout of at least the given duration. The call is never retried.
+func write[Q, R any](
+	ctx context.Context, c *Client, op string, atLeast time.Duration,
+	rpc func(service, context.Context, Q, ...grpc.CallOption) (R, error), request Q,
+) error {
+	return c.call(ctx, op, attempt{timeout: max(atLeast, c.request), write: true}, func(ctx context.Context, n *conn) error {
+		_, err := rpc(n.machine, ctx, request)
+		return err
+	})
 }
 
 // call runs a request: it sets the deadline, acquires the connection and classifies the error. All reads and writes use it.

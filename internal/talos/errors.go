@@ -77,7 +77,7 @@ var classNames = map[Class]string{
 	Canceled: "Canceled", Other: "Other", Partial: "Partial",
 }
 
-// String returns the name of the class, which is used as a metric label.
+// String returns the name of the class.
 func (c Class) String() string {
 	if n, ok := classNames[c]; ok {
 		return n

@@ -4,7 +4,6 @@ import (
 	"context"
 	"regexp"
 
-	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 )
 
@@ -32,15 +31,12 @@ type Image struct {
 // Image reads the details of the running Talos image. It also works in maintenance mode.
 func (c *Client) Image(ctx context.Context) (Image, error) {
 	return read(ctx, c, "read the running Talos image", func(ctx context.Context, n *conn) (out Image, _ error) {
-		kind := resource.NewMetadata(runtime.NamespaceName, runtime.ExtensionStatusType, "", resource.VersionUndefined)
-		list, err := n.cosi.List(ctx, kind)
+		extensions, err := listResources[*runtime.ExtensionStatus](ctx, n, runtime.NamespaceName, runtime.ExtensionStatusType)
 		if err != nil {
 			return out, err
 		}
-		for _, r := range list.Items {
-			if e, ok := r.(*runtime.ExtensionStatus); ok {
-				out.addExtension(e)
-			}
+		for _, e := range extensions {
+			out.addExtension(e)
 		}
 		platform, err := getResource[*runtime.PlatformMetadata](ctx, n, runtime.NamespaceName, runtime.PlatformMetadataType,
 			runtime.PlatformMetadataID)

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/cosi-project/runtime/pkg/resource"
 	"github.com/google/cel-go/cel"
 	networkpb "github.com/siderolabs/talos/pkg/machinery/api/resource/definitions/network"
 	"github.com/siderolabs/talos/pkg/machinery/cel/celenv"
@@ -32,35 +31,22 @@ func (l Link) Names() []string {
 // Links reads the network interfaces and their addresses. It also works in maintenance mode.
 func (c *Client) Links(ctx context.Context) ([]Link, error) {
 	return read(ctx, c, "read the network interfaces", func(ctx context.Context, n *conn) (out []Link, _ error) {
-		list := func(t resource.Type) (resource.List, error) {
-			return n.cosi.List(ctx, resource.NewMetadata(network.NamespaceName, t, "", resource.VersionUndefined))
-		}
-		links, err := list(network.LinkStatusType)
+		links, err := listResources[*network.LinkStatus](ctx, n, network.NamespaceName, network.LinkStatusType)
 		if err != nil {
 			return out, err
 		}
-		addresses, err := list(network.AddressStatusType)
-		out = joinAddresses(links, addresses)
-		return out, err
-	})
-}
-
-func joinAddresses(links, addresses resource.List) []Link {
-	byLink := map[uint32][]netip.Prefix{}
-	for _, r := range addresses.Items {
-		if a, ok := r.(*network.AddressStatus); ok {
+		addresses, err := listResources[*network.AddressStatus](ctx, n, network.NamespaceName, network.AddressStatusType)
+		byLink := map[uint32][]netip.Prefix{}
+		for _, a := range addresses {
 			if spec := a.TypedSpec(); !spec.Address.Addr().IsLinkLocalUnicast() && spec.LinkName != "lo" {
 				byLink[spec.LinkIndex] = append(byLink[spec.LinkIndex], spec.Address)
 			}
 		}
-	}
-	var out []Link
-	for _, r := range links.Items {
-		if l, ok := r.(*network.LinkStatus); ok {
+		for _, l := range links {
 			out = append(out, Link{Name: truncateLabel(l.Metadata().ID()), Addresses: byLink[l.TypedSpec().Index], Spec: *l.TypedSpec()})
 		}
-	}
-	return out
+		return out, err
+	})
 }
 
 // DescribeLinks lists the links that are physical or have an address, for use in a message.

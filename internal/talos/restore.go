@@ -49,8 +49,5 @@ func (c *chunkWriter) Write(p []byte) (n int, err error) {
 // Recover bootstraps a new etcd cluster on the machine from the uploaded snapshot. It returns before etcd is running, and succeeds even
 // if the snapshot is invalid.
 func (c *Client) Recover(ctx context.Context) error {
-	return c.slowWrite(ctx, "recover etcd", bootstrapTimeout, func(ctx context.Context, n *conn) error {
-		_, err := n.machine.Bootstrap(ctx, &machineapi.BootstrapRequest{RecoverEtcd: true})
-		return err
-	})
+	return write(ctx, c, "recover etcd", bootstrapTimeout, service.Bootstrap, &machineapi.BootstrapRequest{RecoverEtcd: true})
 }

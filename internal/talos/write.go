@@ -40,7 +40,7 @@ func (c *Client) ApplyConfig(ctx context.Context, data []byte, mode Mode) error 
 	if !ok || len(data) == 0 {
 		return c.newError(op, Rejected, errors.New("the configuration is empty or the apply mode is unknown"))
 	}
-	return c.write(ctx, op, func(ctx context.Context, n *conn) error {
+	return c.call(ctx, op, attempt{timeout: c.request, write: true}, func(ctx context.Context, n *conn) error {
 		_, err := singleMessage(n.machine.ApplyConfiguration(ctx, &machineapi.ApplyConfigurationRequest{Data: data, Mode: m}))
 		return err
 	})
@@ -54,7 +54,7 @@ func (c *Client) TryConfig(ctx context.Context, data []byte, revertAfter time.Du
 	if len(data) == 0 || revertAfter <= 0 {
 		return c.newError(op, Rejected, errors.New("the configuration is empty or the revert timeout is not set"))
 	}
-	return c.write(ctx, op, func(ctx context.Context, n *conn) error {
+	return c.call(ctx, op, attempt{timeout: c.request, write: true}, func(ctx context.Context, n *conn) error {
 		_, err := singleMessage(n.machine.ApplyConfiguration(ctx, &machineapi.ApplyConfigurationRequest{
 			Data: data, Mode: machineapi.ApplyConfigurationRequest_TRY, TryModeTimeout: durationpb.New(revertAfter),
 		}))
@@ -69,20 +69,14 @@ const bootstrapTimeout = 5 * time.Minute
 // Bootstrap makes the machine the first member of a new etcd cluster, and returns before etcd is running. Talos only checks that the
 // local data directory is empty; if it is not, the error has the class AlreadyExists.
 func (c *Client) Bootstrap(ctx context.Context) error {
-	return c.slowWrite(ctx, "bootstrap etcd", bootstrapTimeout, func(ctx context.Context, n *conn) error {
-		_, err := n.machine.Bootstrap(ctx, &machineapi.BootstrapRequest{})
-		return err
-	})
+	return write(ctx, c, "bootstrap etcd", bootstrapTimeout, service.Bootstrap, &machineapi.BootstrapRequest{})
 }
 
 // LeaveEtcd makes the machine leave the etcd cluster, which can take nine minutes. It is not idempotent: a second call after a success
 // waits three minutes and fails. To determine the outcome, read the member list from the remaining members instead of relying on the
 // response.
 func (c *Client) LeaveEtcd(ctx context.Context) error {
-	return c.slowWrite(ctx, "leave etcd", leaveTimeout, func(ctx context.Context, n *conn) error {
-		_, err := n.machine.EtcdLeaveCluster(ctx, &machineapi.EtcdLeaveClusterRequest{})
-		return err
-	})
+	return write(ctx, c, "leave etcd", leaveTimeout, service.EtcdLeaveCluster, &machineapi.EtcdLeaveClusterRequest{})
 }
 
 // defragTimeout is long enough to defragment the largest database that etcd supports on a slow disk.
@@ -90,10 +84,7 @@ const defragTimeout = 10 * time.Minute
 
 // Defragment defragments the database of the machine's etcd member. The member serves no requests until it has finished.
 func (c *Client) Defragment(ctx context.Context) error {
-	return c.slowWrite(ctx, "defragment etcd", defragTimeout, func(ctx context.Context, n *conn) error {
-		_, err := n.machine.EtcdDefragment(ctx, &emptypb.Empty{})
-		return err
-	})
+	return write(ctx, c, "defragment etcd", defragTimeout, service.EtcdDefragment, &emptypb.Empty{})
 }
 
 // commitTimeout applies to calls that wait for an etcd commit or election, or that rewrite the boot loader. etcd itself allows a request
@@ -103,27 +94,20 @@ const commitTimeout = 30 * time.Second
 // RemoveMember removes the etcd member with the given ID through this machine. The removed member's machine is not notified and keeps its
 // data. If the member no longer exists, the error has the class NotFound.
 func (c *Client) RemoveMember(ctx context.Context, id uint64) error {
-	return c.slowWrite(ctx, "remove an etcd member", commitTimeout, func(ctx context.Context, n *conn) error {
-		_, err := n.machine.EtcdRemoveMemberByID(ctx, &machineapi.EtcdRemoveMemberByIDRequest{MemberId: id})
-		return err
-	})
+	return write(ctx, c, "remove an etcd member", commitTimeout, service.EtcdRemoveMemberByID,
+		&machineapi.EtcdRemoveMemberByIDRequest{MemberId: id})
 }
 
 // ForfeitLeadership transfers etcd leadership from the machine's member to another member. It does nothing if the member is not the
 // leader.
 func (c *Client) ForfeitLeadership(ctx context.Context) error {
-	return c.slowWrite(ctx, "transfer etcd leadership", commitTimeout, func(ctx context.Context, n *conn) error {
-		_, err := n.machine.EtcdForfeitLeadership(ctx, &machineapi.EtcdForfeitLeadershipRequest{})
-		return err
-	})
+	return write(ctx, c, "transfer etcd leadership", commitTimeout, service.EtcdForfeitLeadership,
+		&machineapi.EtcdForfeitLeadershipRequest{})
 }
 
 // RestartKubelet restarts the kubelet. Pods keep running.
 func (c *Client) RestartKubelet(ctx context.Context) error {
-	return c.slowWrite(ctx, "restart the kubelet", commitTimeout, func(ctx context.Context, n *conn) error {
-		_, err := n.machine.ServiceRestart(ctx, &machineapi.ServiceRestartRequest{Id: "kubelet"})
-		return err
-	})
+	return write(ctx, c, "restart the kubelet", commitTimeout, service.ServiceRestart, &machineapi.ServiceRestartRequest{Id: "kubelet"})
 }
 
 // ResetOptions specifies the volumes that a reset wipes.
@@ -145,10 +129,7 @@ func (c *Client) Reset(ctx context.Context, o ResetOptions) error {
 	for _, label := range o.Wipe {
 		req.SystemPartitionsToWipe = append(req.SystemPartitionsToWipe, &machineapi.ResetPartitionSpec{Label: label, Wipe: true})
 	}
-	return c.write(ctx, op, func(ctx context.Context, n *conn) error {
-		_, err := n.machine.Reset(ctx, req)
-		return err
-	})
+	return write(ctx, c, op, 0, service.Reset, req)
 }
 
 // A RebootMode is the way in which a machine starts its next kernel.
@@ -168,26 +149,17 @@ func (c *Client) Reboot(ctx context.Context, mode RebootMode) error {
 	if mode == PowerCycle {
 		request.Mode = machineapi.RebootRequest_POWERCYCLE
 	}
-	return c.write(ctx, "reboot the machine", func(ctx context.Context, n *conn) error {
-		_, err := n.machine.Reboot(ctx, request)
-		return err
-	})
+	return write(ctx, c, "reboot the machine", 0, service.Reboot, request)
 }
 
 // Rollback reboots the machine into the Talos image that it ran before the last upgrade. Talos responds before the reboot starts, and
 // checks neither versions nor etcd.
 func (c *Client) Rollback(ctx context.Context) error {
-	return c.slowWrite(ctx, "roll back the machine", commitTimeout, func(ctx context.Context, n *conn) error {
-		_, err := n.machine.Rollback(ctx, &machineapi.RollbackRequest{})
-		return err
-	})
+	return write(ctx, c, "roll back the machine", commitTimeout, service.Rollback, &machineapi.RollbackRequest{})
 }
 
 // Shutdown powers off the machine. Talos responds before the shutdown starts. The call disables the Talos drain: the provider has already
 // drained the Node and respected PodDisruptionBudgets, and a failure in the Talos drain would be fatal.
 func (c *Client) Shutdown(ctx context.Context) error {
-	return c.write(ctx, "shut down the machine", func(ctx context.Context, n *conn) error {
-		_, err := n.machine.Shutdown(ctx, &machineapi.ShutdownRequest{Force: true})
-		return err
-	})
+	return write(ctx, c, "shut down the machine", 0, service.Shutdown, &machineapi.ShutdownRequest{Force: true})
 }
