@@ -39,11 +39,7 @@ func (c *Call) newImportCommand() *cobra.Command {
 			"  %[1]s import prod --machines 192.0.2.11-192.0.2.13 --without-secrets", c.Name),
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			name := ""
-			if len(args) > 0 {
-				name = args[0]
-			}
-			return c.importCluster(cmd.Context(), name, f)
+			return c.importCluster(cmd.Context(), cmp.Or(args...), f)
 		},
 	}
 	cmd.Flags().StringVar(&f.talosconfig, "talosconfig", "", "Path to the talosconfig (default $TALOSCONFIG or ~/.talos/config)")
@@ -118,13 +114,8 @@ func (c *Call) writeFiles(dir string, files []adopt.File) error {
 	for _, f := range files {
 		// Never overwrite a file, because an existing Secret manifest may be the only copy of the keys.
 		path := filepath.Join(dir, f.Name)
-		file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-		if err != nil {
-			return fmt.Errorf("cannot write %s: %w", f.Name, err)
-		}
-		_, err = file.Write(f.Data)
-		if err := errors.Join(err, file.Close()); err != nil {
-			return fmt.Errorf("cannot write %s: %w", path, err)
+		if err := createPrivateFile(path, func(to *os.File) error { _, err := to.Write(f.Data); return err }); err != nil {
+			return err
 		}
 		fmt.Fprintln(c.Err, "wrote", path)
 	}

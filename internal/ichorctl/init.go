@@ -2,6 +2,7 @@ package ichorctl
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,9 +39,7 @@ func (c *Call) newInitCommand() *cobra.Command {
 			if opts.VIPLink != "" && opts.VIP == "" {
 				return errors.New("--vip-link requires --vip")
 			}
-			if len(args) > 0 {
-				opts.Name = args[0]
-			}
+			opts.Name = cmp.Or(args...)
 			return c.generateTopology(cmd.Context(), opts, machines)
 		},
 	}
@@ -86,7 +85,7 @@ func (c *Call) generateTopology(ctx context.Context, w scaffold.Options, machine
 	if w.Namespace, _, err = c.flags.ToRawKubeConfigLoader().Namespace(); err != nil {
 		return fmt.Errorf("cannot determine the namespace: %w", err)
 	}
-	t, err := scaffold.Topology(w, found)
+	t, err := scaffold.Topology(ctx, w, found)
 	if err != nil {
 		return err
 	}
@@ -154,10 +153,7 @@ func (q *prompter) prompt(given, question, fallback, hint string) (string, error
 		}
 		answer = strings.TrimSpace(line)
 	}
-	if answer == "" {
-		answer = fallback
-	}
-	if answer == "" && hint != "" {
+	if answer = cmp.Or(answer, fallback); answer == "" && hint != "" {
 		return "", fmt.Errorf("missing value: %s. Specify it %s", question, hint)
 	}
 	return answer, nil

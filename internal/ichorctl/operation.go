@@ -152,7 +152,7 @@ func (c *Call) formatOperations(ctx context.Context) (string, error) {
 			{name, bold},
 			{string(o.Spec.Kind), plain},
 			{o.Spec.ClusterRef.Name, plain},
-			{phase, phaseColor(o.Status.Phase)},
+			{phase, phaseColors[o.Status.Phase]},
 			{o.Status.Progress, plain},
 			{age, plain},
 			{waitsFor, plain},
@@ -162,17 +162,7 @@ func (c *Call) formatOperations(ctx context.Context) (string, error) {
 	return p.String(), nil
 }
 
-func phaseColor(phase v1alpha1.OperationPhase) color {
-	switch phase {
-	case v1alpha1.OperationFailed, v1alpha1.OperationRejected:
-		return red
-	case v1alpha1.OperationPaused:
-		return yellow
-	case v1alpha1.OperationSucceeded:
-		return green
-	case v1alpha1.OperationRunning:
-		return blue
-	case v1alpha1.OperationPending, v1alpha1.OperationCancelled:
-	}
-	return plain
+var phaseColors = map[v1alpha1.OperationPhase]color{
+	v1alpha1.OperationFailed: red, v1alpha1.OperationRejected: red, v1alpha1.OperationPaused: yellow,
+	v1alpha1.OperationSucceeded: green, v1alpha1.OperationRunning: blue,
 }

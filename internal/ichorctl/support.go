@@ -1,9 +1,9 @@
 package ichorctl
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 
@@ -36,10 +36,7 @@ func (c *Call) newSupportCommand() *cobra.Command {
 		Example: fmt.Sprintf("  %[1]s support prod\n  %[1]s support --all-namespaces -f support.tar.gz", c.Name),
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completeNames(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if file == "" {
-				file = "ichor-support-" + c.Clock.Now().UTC().Format("20060102-150405") + ".tar.gz"
-			}
-			return c.createSupportBundle(cmd.Context(), args, file)
+			return c.createSupportBundle(cmd.Context(), args, cmp.Or(file, c.Clock.Now().UTC().Format("ichor-support-20060102-150405.tar.gz")))
 		},
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "Output file (default ichor-support-<time>.tar.gz)")
@@ -58,9 +55,7 @@ func (c *Call) createSupportBundle(ctx context.Context, args []string, path stri
 	if source.Namespace, err = c.namespace(); err != nil {
 		return err
 	}
-	if len(args) > 0 {
-		source.Cluster = args[0]
-	}
+	source.Cluster = cmp.Or(args...)
 	b := support.Collect(ctx, source)
 	if f, err := c.readFleet(ctx, args); err != nil {
 		b.RecordMissing("view.json", err)
@@ -70,25 +65,13 @@ func (c *Call) createSupportBundle(ctx context.Context, args []string, path stri
 		b.Add("view.json", string(text))
 	}
 	b.Add("versions.txt", fmt.Sprintf("ichorctl %s\nmanagement cluster Kubernetes %s\n", version.Version, serverVersion(cfg)))
-	if err := c.saveBundle(b, path); err != nil {
+	if err := createPrivateFile(path, func(to *os.File) error { return b.Write(to, c.Clock.Now()) }); err != nil {
 		return err
 	}
 	for _, m := range b.Missing() {
 		fmt.Fprintf(c.Err, "not collected: %s\n", m)
 	}
 	fmt.Fprintf(c.Out, "wrote %s. The archive contains names and addresses. Review it before you share it.\n", path)
-	return nil
-}
-
-// saveBundle writes the bundle to a new file.
-func (c *Call) saveBundle(b *support.Bundle, path string) error {
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return fmt.Errorf("cannot write the archive: %w", err)
-	}
-	if err := errors.Join(b.Write(file, c.Clock.Now()), file.Close()); err != nil {
-		return fmt.Errorf("cannot write %s: %w", path, err)
-	}
 	return nil
 }
 

@@ -2,6 +2,7 @@ package ichorctl
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
@@ -93,7 +94,7 @@ func (c *Call) serveUI(ctx context.Context, listen string, behind []string, secr
 		return fmt.Errorf("cannot serve the UI on %s: the traffic is not encrypted. Listen on 127.0.0.1, or use an authenticating proxy "+
 			"and specify its host with --behind-proxy", l.Addr())
 	}
-	page.Token, page.Hosts = ui.NewToken(), []string{at.String(), fmt.Sprintf("localhost:%d", at.Port)}
+	page.Token, page.Hosts = rand.Text(), []string{at.String(), fmt.Sprintf("localhost:%d", at.Port)}
 	fmt.Fprintf(c.Out, "Serving the UI at http://%s/?token=%s\nThis URL grants read access. Press Ctrl-C to stop\n", at, page.Token)
 	return page.Serve(ctx, l)
 }

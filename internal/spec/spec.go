@@ -33,13 +33,9 @@ func Input(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) m
 		RetiredKeys:       cluster.RetiredEncryptionKeys,
 		NodeAnnotations:   machine.Node.Annotations,
 	}
-	if d := machine.Install.DiskSelector; d != nil {
-		in.InstallDiskSelector = &machineconfig.DiskSelector{
-			Size: d.Size, Model: d.Model, Serial: d.Serial, WWID: d.WWID, BusPath: d.BusPath, Type: d.Type,
-		}
-	}
+	in.InstallDiskSelector = (*machineconfig.DiskSelector)(machine.Install.DiskSelector.DeepCopy())
 	if n := cluster.Network; n != nil {
-		in.Network = machineconfig.Network{PodCIDRs: n.PodCIDRs, ServiceCIDRs: n.ServiceCIDRs, DNSDomain: n.DNSDomain, CNI: n.CNI}
+		in.Network = machineconfig.Network(*n)
 	}
 	for _, t := range machine.Node.Taints {
 		in.NodeTaints = append(in.NodeTaints, machineconfig.Taint{Key: t.Key, Value: t.Value, Effect: string(t.Effect)})

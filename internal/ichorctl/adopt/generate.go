@@ -109,10 +109,7 @@ func buildCluster(namespace, name string, first Machine, found []Machine) *v1alp
 	parsed, count := first.parsed, 0
 	p := &c.Spec.ForProvider
 	p.Endpoint = strings.TrimSuffix(parsed.Endpoint, "/")
-	p.Network = &v1alpha1.ClusterNetwork{
-		PodCIDRs: parsed.Network.PodCIDRs, ServiceCIDRs: parsed.Network.ServiceCIDRs, DNSDomain: parsed.Network.DNSDomain,
-		CNI: parsed.Network.CNI,
-	}
+	p.Network = new(v1alpha1.ClusterNetwork(parsed.Network))
 	for _, m := range found {
 		if compat.Newer(m.Talos, p.Versions.Talos) || p.Versions.Talos == "" {
 			p.Versions.Talos = m.Talos
@@ -193,9 +190,7 @@ func buildMachine(c *v1alpha1.TalosCluster, m Machine) *v1alpha1.TalosMachine {
 		p.Hostname = hostname
 	}
 	if s := m.parsed.InstallDiskSelector; s != nil {
-		p.Install.DiskSelector = &v1alpha1.DiskSelector{
-			Size: s.Size, Model: s.Model, Serial: s.Serial, WWID: s.WWID, BusPath: s.BusPath, Type: s.Type,
-		}
+		p.Install.DiskSelector = new(v1alpha1.DiskSelector(*s))
 		return o
 	}
 	p.Install.Disk = cmp.Or(m.parsed.InstallDisk, m.Disk, "/dev/sda")

@@ -85,7 +85,8 @@ func parseDocument(data []byte) (value any, err error) {
 	if data, err = yaml.YAMLToJSON(data); err != nil {
 		return nil, errors.New(strings.Join(strings.Fields(err.Error()), " "))
 	}
-	return value, json.Unmarshal(data, &value)
+	err = json.Unmarshal(data, &value)
+	return value, err
 }
 
 // isOwnGroup reports whether text names an API group of this provider, even with a typo.

@@ -1,6 +1,7 @@
 package preview
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -33,10 +34,7 @@ func (all ConfigMaps) text(p v1alpha1.ConfigPatch) ([]byte, bool) {
 
 // addConfigMap adds a ConfigMap. Most ConfigMaps contain no patch, so a problem is recorded and reported only if a patch refers to it.
 func (f *Files) addConfigMap(file string, u *unstructured.Unstructured) {
-	key, cm := types.NamespacedName{Namespace: u.GetNamespace(), Name: u.GetName()}, &corev1.ConfigMap{}
-	if key.Namespace == "" {
-		key.Namespace = f.Namespace
-	}
+	key, cm := types.NamespacedName{Namespace: cmp.Or(u.GetNamespace(), f.Namespace), Name: u.GetName()}, &corev1.ConfigMap{}
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(u.Object, cm); err != nil {
 		f.configMapErrors[key] = fmt.Errorf("%s: ConfigMap %q is invalid. Each value in data must be a string", file, key.Name)
 		return

@@ -47,11 +47,6 @@ func hasVM(m *v1alpha1.TalosMachine) bool {
 	return m != nil && m.GetAnnotations()[topology.AnnotationVM] != ""
 }
 
-// sourceTopology returns the topology that composed the objects, or nil if it is not known.
-func (d *ClusterObjects) sourceTopology() *topology.TalosTopology {
-	return cmp.Or(d.topology, d.Stored)
-}
-
 // existingVMs returns the VMs of a cluster by the name of their TalosMachine. A machine supplies a VM that the topology does not report.
 func (d *ClusterObjects) existingVMs(cluster string) map[string]vm {
 	all := map[string]vm{}
@@ -96,7 +91,7 @@ func (c *groupClass) render(use *machineclass.Use, v vm) (object map[string]any,
 
 // previousGroup returns the group before the change, if it is known.
 func (c *groupClass) previousGroup() (roster.Group, bool) {
-	if t := c.before.sourceTopology(); t != nil {
+	if t := cmp.Or(c.before.topology, c.before.Stored); t != nil {
 		for _, g := range roster.ClassGroups(t.Spec) {
 			if g.Pool == c.group.Pool {
 				return g, true
@@ -104,12 +99,6 @@ func (c *groupClass) previousGroup() (roster.Group, bool) {
 		}
 	}
 	return roster.Group{}, false
-}
-
-// previousSource returns the class and parameters that the group had before, if they are known.
-func (c *groupClass) previousSource() (topology.ClassSource, bool) {
-	g, isKnown := c.previousGroup()
-	return g.From, isKnown
 }
 
 // previousSettings returns the settings that the group had before. It assumes no change if they are not known.
@@ -123,8 +112,8 @@ func (c *groupClass) previousSettings() *topology.Settings {
 
 // evaluateRevision returns whether an existing VM would be replaced, and why.
 func (c *groupClass) evaluateRevision(v vm) (effect Effect, cause string) {
-	from := c.group.From
-	was, isKnown := c.previousSource()
+	before, isKnown := c.previousGroup()
+	from, was := c.group.From, before.From
 	object, revision := c.render(c.use, v)
 	_, isAvailable := c.Classes[from.Class]
 	switch {
@@ -185,8 +174,8 @@ func (v vm) observe(c *groupClass, hasMachine bool) planner.VM {
 		o.Phase = planner.Attached
 	}
 	if c != nil {
-		was, _ := c.previousSource()
-		_, problem := machineclass.Resolve(c.before.Classes[was.Class], was, c.owner.GetNamespace(), c.owner.GetName())
+		was, _ := c.previousGroup()
+		_, problem := machineclass.Resolve(c.before.Classes[was.From.Class], was.From, c.owner.GetNamespace(), c.owner.GetName())
 		// With a usable class, a VM is only kept after its removal, until etcd confirms it.
 		o.Class, o.Deleting = cmp.Or(v.Class, c.group.Class), o.Deleting || (v.State == topology.ReasonVMKept && problem == nil)
 	}

@@ -127,7 +127,7 @@ func TestTopology(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			found := machines(tc.machines)
-			topology, err := Topology(tc.wish, found)
+			topology, err := Topology(t.Context(), tc.wish, found)
 			if tc.want != "" {
 				if err == nil || !strings.Contains(err.Error(), tc.want) {
 					t.Errorf("error %v, want %q", err, tc.want)
@@ -164,7 +164,7 @@ func TestVirtualIPLink(t *testing.T) {
 					{Name: link, Addresses: []netip.Prefix{netip.MustParsePrefix("192.0.2.99/24")}},
 				}
 			}
-			topology, err := Topology(Options{Name: "prod", VIP: tc.vip, VIPLink: tc.requested}, found)
+			topology, err := Topology(t.Context(), Options{Name: "prod", VIP: tc.vip, VIPLink: tc.requested}, found)
 			got := fmt.Sprint(err)
 			if err == nil {
 				linkOf := func(patches []v1alpha1.ConfigPatch) string {
@@ -196,7 +196,7 @@ func TestDefaultVersionsSuitAllMedia(t *testing.T) {
 			Disks:    []talos.Disk{disk},
 		})
 	}
-	got, err := Topology(Options{Name: "prod", Namespace: "metal"}, found)
+	got, err := Topology(t.Context(), Options{Name: "prod", Namespace: "metal"}, found)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -230,7 +230,7 @@ func TestHardwareAddressPins(t *testing.T) {
 	if len(others) != 1 || !strings.HasPrefix(others[0], "192.0.2.4: the UUID is the same as at 192.0.2.3") {
 		t.Errorf("skipped %q, want only the second address of 192.0.2.3", others)
 	}
-	got, err := Topology(Options{Name: "prod", ControlPlanes: 1}, found)
+	got, err := Topology(t.Context(), Options{Name: "prod", ControlPlanes: 1}, found)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -274,7 +274,7 @@ func TestBootImageIsKept(t *testing.T) {
 				boxes[m.Address] = box{uuid: m.UUID, stage: stageMaintenance, disks: m.Disks, image: tc.images[i]}
 			}
 			found, _ := Discover(t.Context(), func(a string) API { return boxes[a] }, []string{"192.0.2.11", "192.0.2.12"})
-			topology, err := Topology(Options{Name: "prod"}, found)
+			topology, err := Topology(t.Context(), Options{Name: "prod"}, found)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -2,6 +2,7 @@ package scaffold
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -19,13 +20,11 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/ichorctl/pins"
 	"github.com/maesh/provider-ichor/internal/ichorctl/yamlfile"
-	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/address"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
-	"github.com/maesh/provider-ichor/internal/talos/pki"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
+	"github.com/maesh/provider-ichor/internal/validation"
 )
 
 // Options holds the cluster settings that the user requested. Empty fields get defaults.
@@ -50,7 +49,7 @@ func DefaultControlPlanes(machines int) int {
 
 // Topology builds a topology in which the first machines are control plane nodes and the others are workers. It returns an error if the
 // provider would reject the topology.
-func Topology(w Options, found []Machine) (*topology.TalosTopology, error) {
+func Topology(ctx context.Context, w Options, found []Machine) (*topology.TalosTopology, error) {
 	count := cmp.Or(w.ControlPlanes, DefaultControlPlanes(len(found)))
 	vip, err := w.parseVIP(found)
 	if err != nil {
@@ -86,7 +85,7 @@ func Topology(w Options, found []Machine) (*topology.TalosTopology, error) {
 	if workers := machines[count:]; len(workers) > 0 {
 		t.Spec.Pools = []topology.Pool{{Name: "default", Settings: settings, Machines: workers}}
 	}
-	return t, validateTopology(t)
+	return t, validation.New(nil).Topology(ctx, nil, nil, t)
 }
 
 // EndpointOwner returns the name of the control plane node whose address is the endpoint, if there are several control plane nodes.
@@ -184,32 +183,6 @@ func (m Machine) install() v1alpha1.MachineInstall {
 func isLiteralSelector(text string) bool {
 	return text != "" && text == strings.TrimSpace(text) && !strings.Contains(text, "*") &&
 		!strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) })
-}
-
-// validateTopology renders the configuration of each machine, as the admission webhook does.
-func validateTopology(t *topology.TalosTopology) error {
-	machines := roster.List(t.Spec)
-	if err := cmp.Or(roster.CheckName(t.GetName()), roster.CheckDuplicates(machines)); err != nil {
-		return err
-	}
-	bundle, err := pki.Sample()
-	if err != nil {
-		return err
-	}
-	c := &v1alpha1.TalosCluster{}
-	c.SetName(t.GetName())
-	c.Spec.ForProvider = roster.Cluster(t.Spec)
-	for _, m := range machines {
-		one := &v1alpha1.TalosMachine{}
-		one.SetName(t.GetName() + "-" + m.Name)
-		one.Spec.ForProvider = m.Parameters
-		in := spec.Input(c, one, "")
-		in.Bundle = bundle
-		if _, err := machineconfig.Render(in); err != nil {
-			return fmt.Errorf("machine %q: %w", m.Name, err)
-		}
-	}
-	return nil
 }
 
 // Write returns the topology as YAML, preceded by a comment that lists the machines and their disks.

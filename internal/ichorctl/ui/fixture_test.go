@@ -54,10 +54,7 @@ func open(t *testing.T, s *stored) string {
 	page := Page{
 		Read: s.read, Interval: 20 * time.Millisecond, Hosts: []string{server.Listener.Addr().String()}, Token: "secret", Clock: storyClock{},
 	}
-	handler, err := page.handler(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	handler := page.handler(t.Context())
 	server.Config.Handler = handler
 	server.Start()
 	t.Cleanup(server.Close)

@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"crypto/rand"
 	"crypto/subtle"
 	"net"
 	"net/http"
@@ -9,9 +8,6 @@ import (
 	"slices"
 	"strings"
 )
-
-// NewToken returns a cryptographically random access token.
-func NewToken() string { return rand.Text() }
 
 // securityHeaders are set on every response. Messages from machines are untrusted, so the browser may load only the scripts and styles of
 // this server, and may not parse strings as HTML.

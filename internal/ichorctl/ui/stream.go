@@ -60,10 +60,7 @@ func (s *stream) sendChanges(now feedState) error {
 		}
 	}
 	if now.readError != s.sent.readError {
-		text, err := json.Marshal(now.readError) // JSON encoding keeps a multi-line error on one line.
-		if err != nil {
-			return err
-		}
+		text, _ := json.Marshal(now.readError) // A string always encodes, and JSON keeps a multi-line error on one line.
 		if err := s.send("trouble", text); err != nil {
 			return err
 		}

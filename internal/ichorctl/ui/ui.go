@@ -45,10 +45,7 @@ type Page struct {
 func (p Page) Serve(ctx context.Context, l net.Listener) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	handler, err := p.handler(ctx)
-	if err != nil {
-		return err
-	}
+	handler := p.handler(ctx)
 	// Streams end only with their context. BaseContext cancels them, so that Shutdown does not wait for them.
 	s := &http.Server{Handler: handler, ReadHeaderTimeout: readHeaderTimeout, BaseContext: func(net.Listener) context.Context { return ctx }}
 	failed := make(chan error, 1)
@@ -67,11 +64,8 @@ func (p Page) Serve(ctx context.Context, l net.Listener) error {
 }
 
 // handler returns the HTTP handler and polls the clusters until the context ends.
-func (p Page) handler(ctx context.Context) (http.Handler, error) {
-	static, err := fs.Sub(files, "static")
-	if err != nil {
-		return nil, fmt.Errorf("cannot open the static UI files: %w", err)
-	}
+func (p Page) handler(ctx context.Context) http.Handler {
+	static, _ := fs.Sub(files, "static") // It fails only for an invalid path.
 	f := newFeed(p)
 	go f.run(ctx)
 	shown := http.NewServeMux()
@@ -81,5 +75,5 @@ func (p Page) handler(ctx context.Context) (http.Handler, error) {
 	all.Handle("/", p.withAccessChecks(shown))
 	// Health probes use an IP address as the host and have no token. This endpoint exposes no data.
 	all.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	return all, nil
+	return all
 }

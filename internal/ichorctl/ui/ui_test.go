@@ -107,10 +107,7 @@ func TestRequestsRequireAuthentication(t *testing.T) {
 }
 
 func TestOnlyTheProxyIsServed(t *testing.T) {
-	handler, err := Page{Hosts: []string{"example.org"}, ProxySecret: "secret", Clock: storyClock{}}.handler(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	handler := Page{Hosts: []string{"example.org"}, ProxySecret: "secret", Clock: storyClock{}}.handler(t.Context())
 	for given, want := range map[string]int{"secret": http.StatusOK, "": http.StatusForbidden, "secreu": http.StatusForbidden} {
 		r, w := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://example.org/", nil), httptest.NewRecorder()
 		r.Header.Set(ProxyHeader, given)

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -203,26 +205,24 @@ func (c *chain) followCluster(o *v1alpha1.TalosCluster, why reasons.Reason) (str
 }
 
 func (c *chain) machine(name string) *v1alpha1.TalosMachine {
-	for i := range c.all.Machines {
-		if m := &c.all.Machines[i]; m.GetName() == name && m.GetNamespace() == c.namespace {
-			return m
-		}
-	}
-	return nil
+	return findObject(c.all.Machines, c.namespace, name)
 }
 
 func (c *chain) cluster(name string) *v1alpha1.TalosCluster {
-	for i := range c.all.Clusters {
-		if o := &c.all.Clusters[i]; o.GetName() == name && o.GetNamespace() == c.namespace {
-			return o
-		}
-	}
-	return nil
+	return findObject(c.all.Clusters, c.namespace, name)
 }
 
 func (c *chain) operation(name string) *v1alpha1.TalosOperation {
-	for i := range c.all.Operations {
-		if o := &c.all.Operations[i]; o.GetName() == name && o.GetNamespace() == c.namespace {
+	return findObject(c.all.Operations, c.namespace, name)
+}
+
+// findObject returns the item of a list that has the given name, or nil.
+func findObject[T any, P interface {
+	*T
+	metav1.Object
+}](all []T, namespace, name string) P {
+	for i := range all {
+		if o := P(&all[i]); o.GetName() == name && o.GetNamespace() == namespace {
 			return o
 		}
 	}

@@ -134,7 +134,8 @@ func operationsOf(all []*v1alpha1.TalosOperation) []Operation {
 func operationOf(o *v1alpha1.TalosOperation) Operation {
 	v := Operation{
 		Name: o.GetName(), Kind: string(o.Spec.Kind), Phase: string(cmp.Or(o.Status.Phase, v1alpha1.OperationPending)),
-		Progress: o.Status.Progress, Message: o.Status.Message, Since: utcTime(&o.CreationTimestamp), Plan: planOf(o), Turns: turnsOf(o),
+		Progress: o.Status.Progress, Message: o.Status.Message, Since: utcTime(&o.CreationTimestamp), Turns: turnsOf(o),
+		Plan: (*Plan)(o.Status.Plan.DeepCopy()),
 	}
 	if paused := o.Status.GetCondition(v1alpha1.TypePaused); paused.Status == corev1.ConditionTrue {
 		v.Reason = string(paused.Reason)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -91,14 +92,6 @@ func removableOf(m *v1alpha1.TalosMachine) *Plan {
 	return p
 }
 
-func planOf(o *v1alpha1.TalosOperation) *Plan {
-	if o.Status.Plan == nil {
-		return nil
-	}
-	p := Plan(*o.Status.Plan)
-	return &p
-}
-
 func turnsOf(o *v1alpha1.TalosOperation) []Turn {
 	var turns []Turn
 	for _, t := range o.Status.Turns {
@@ -146,16 +139,9 @@ func eventsOf(all []corev1.Event, about map[string]bool) []Event {
 // lastSeen returns the time of the last occurrence of an event. Clients record it in either the legacy timestamp fields or the event
 // series.
 func lastSeen(e *corev1.Event) time.Time {
-	at := e.CreationTimestamp.Time
-	for _, t := range []time.Time{e.FirstTimestamp.Time, e.LastTimestamp.Time, e.EventTime.Time} {
-		if t.After(at) {
-			at = t
-		}
-	}
-	if e.Series != nil && e.Series.LastObservedTime.After(at) {
-		at = e.Series.LastObservedTime.Time
-	}
-	return at.UTC()
+	last := ptr.Deref(e.Series, corev1.EventSeries{}).LastObservedTime
+	all := []time.Time{e.CreationTimestamp.Time, e.FirstTimestamp.Time, e.LastTimestamp.Time, e.EventTime.Time, last.Time}
+	return slices.MaxFunc(all, time.Time.Compare).UTC()
 }
 
 func timesSeen(e *corev1.Event) int {

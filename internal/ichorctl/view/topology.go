@@ -3,7 +3,6 @@ package view
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
@@ -32,21 +31,6 @@ type TopologyStatus struct {
 	xpv2.ConditionedStatus       `json:",inline"`
 }
 
-// Classes returns the sorted names of the TalosMachineClasses in the spec.
-func (t *Topology) Classes() []string {
-	var names []string
-	if from := t.Spec.ControlPlanes.From; from != nil {
-		names = append(names, from.Class)
-	}
-	for _, p := range t.Spec.Pools {
-		if p.From != nil && p.From.Class != "" {
-			names = append(names, p.From.Class)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}
-
 func (t *Topology) object() string { return t.Kind + "/" + t.GetName() }
 
 // Topologies holds topologies and claims.
@@ -58,12 +42,7 @@ type Topologies struct {
 
 // Find returns the topology of a cluster, or nil.
 func (all Topologies) Find(namespace, cluster string) *Topology {
-	for i := range all.Items {
-		if t := &all.Items[i]; t.GetNamespace() == namespace && t.GetName() == cluster {
-			return t
-		}
-	}
-	return nil
+	return findObject(all.Items, namespace, cluster)
 }
 
 // ReadTopologies lists the topologies in a namespace, or in all namespaces if it is empty. It records errors in Unread.

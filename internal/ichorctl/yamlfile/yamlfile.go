@@ -3,30 +3,23 @@ package yamlfile
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"unicode"
 
+	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/yaml"
 )
 
-// Write returns an object as YAML, without its status and creation timestamp. Comments are sanitized, because they may quote text from
-// machines.
+// Write returns an object as YAML, without its status. Comments are sanitized, because they may quote text from machines.
 func Write(o any, comment ...string) ([]byte, error) {
-	data, err := json.Marshal(o)
+	tree, err := runtime.DefaultUnstructuredConverter.ToUnstructured(o)
 	if err != nil {
 		return nil, fmt.Errorf("cannot marshal the object: %w", err)
 	}
-	tree := map[string]any{}
-	if err := json.Unmarshal(data, &tree); err != nil {
-		return nil, fmt.Errorf("cannot marshal the object: %w", err)
-	}
 	delete(tree, "status")
-	if meta, ok := tree["metadata"].(map[string]any); ok {
-		delete(meta, "creationTimestamp")
-	}
-	if data, err = yaml.Marshal(tree); err != nil {
+	data, err := yaml.Marshal(tree)
+	if err != nil {
 		return nil, fmt.Errorf("cannot marshal the object: %w", err)
 	}
 	var b bytes.Buffer

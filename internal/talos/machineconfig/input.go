@@ -89,10 +89,8 @@ func (in *Input) Digest() (Digest, error) {
 type DiskSelector struct {
 	// Size is a condition such as ">= 100GB".
 	Size string
-	// Model, Serial, WWID and BusPath may contain the wildcard `*`.
-	Model, Serial, WWID, BusPath string
-	// Type is ssd, hdd, nvme or sd.
-	Type string
+	// Type is ssd, hdd, nvme or sd. The others may contain the wildcard `*`.
+	Model, Serial, WWID, Type, BusPath string
 }
 
 // Network holds the network settings of a cluster. Empty fields use the Talos defaults.

@@ -529,8 +529,8 @@ var layout = map[string]layer{
 	"internal/ichorctl/scaffold": {
 		imports: []string{
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/decide/installer", "internal/ichorctl/pins",
-			"internal/ichorctl/yamlfile", "internal/spec", "internal/survey", "internal/talos", "internal/talos/address",
-			"internal/talos/machineconfig", "internal/talos/pki", "internal/topology/roster",
+			"internal/ichorctl/yamlfile", "internal/survey", "internal/talos", "internal/talos/address", "internal/topology/roster",
+			"internal/validation",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
