@@ -76,12 +76,6 @@ func (o *TalosOperation) ConfirmationPatch() []byte {
 	return fmt.Appendf(nil, `{"spec":{"confirm":%q}}`, o.GetUID())
 }
 
-// IsRotating reports whether the operation has started a CA rotation and has not finished.
-func (o *TalosOperation) IsRotating() bool {
-	r, err := o.OperationRecord()
-	return err == nil && r.Replaces != "" && r.Phase == ""
-}
-
 // A RotationProgress is the last milestone of a CA rotation. It is empty while the rotation can be canceled.
 type RotationProgress string
 

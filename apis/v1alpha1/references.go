@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
@@ -24,7 +25,7 @@ func (m *TalosMachine) ResolveReferences(ctx context.Context, c client.Reader) e
 	}
 	var names []string
 	for i := range list.Items {
-		if m.canReference(&list.Items[i]) {
+		if !ptr.Deref(p.ClusterSelector.MatchControllerRef, false) || meta.HaveSameController(m, &list.Items[i]) {
 			names = append(names, list.Items[i].GetName())
 		}
 	}
@@ -37,13 +38,4 @@ func (m *TalosMachine) ResolveReferences(ctx context.Context, c client.Reader) e
 		return nil
 	}
 	return fmt.Errorf("cannot resolve spec.forProvider.clusterSelector: more than one TalosCluster matches it: %s", strings.Join(names, ", "))
-}
-
-// canReference reports whether the matchControllerRef setting of the selector allows the machine to reference c.
-func (m *TalosMachine) canReference(c *TalosCluster) bool {
-	match := m.Spec.ForProvider.ClusterSelector.MatchControllerRef
-	if match == nil || !*match {
-		return true
-	}
-	return meta.HaveSameController(m, c)
 }

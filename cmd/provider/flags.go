@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
@@ -98,10 +99,6 @@ func parse(args []string, lookup func(string) string) (*options, error) {
 	if _, err := app.Parse(args); err != nil {
 		return nil, err
 	}
-	for _, env := range []string{"WEBHOOK_TLS_CERT_DIR", "TLS_SERVER_CERTS_DIR"} {
-		if f.webhookCertDir == "" {
-			f.webhookCertDir = lookup(env)
-		}
-	}
+	f.webhookCertDir = cmp.Or(f.webhookCertDir, lookup("WEBHOOK_TLS_CERT_DIR"), lookup("TLS_SERVER_CERTS_DIR"))
 	return f, nil
 }

@@ -15,6 +15,7 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/log/zap"
 
+	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/version"
 )
 
@@ -51,12 +52,13 @@ func run(ctx context.Context, f *options) error {
 
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	p, err := newProvider(f, log, stop)
+	pool := talos.NewPool(talos.Options{})
+	defer pool.Close()
+	mgr, err := newProvider(f, pool, log, stop)
 	if err != nil {
 		return err
 	}
-	defer p.pool.Close()
-	if err := p.mgr.Start(ctx); err != nil {
+	if err := mgr.Start(ctx); err != nil {
 		return fmt.Errorf("cannot run the controllers: %w", err)
 	}
 	// A shutdown signal is not an error, but a failure to add a controller after startup is.

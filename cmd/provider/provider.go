@@ -10,7 +10,6 @@ import (
 	"time"
 
 	xpcontroller "github.com/crossplane/crossplane-runtime/v2/pkg/controller"
-	"github.com/crossplane/crossplane-runtime/v2/pkg/feature"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/gate"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/logging"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
@@ -49,14 +48,8 @@ const (
 	initialListTimeout = 15 * time.Minute
 )
 
-// A provider holds the controller manager and the Talos connection pool.
-type provider struct {
-	mgr  ctrl.Manager
-	pool *talos.Pool
-}
-
-// newProvider builds the provider without starting it. Setup errors that occur after the start are passed to failed.
-func newProvider(f *options, log logging.Logger, failed context.CancelCauseFunc) (*provider, error) {
+// newProvider builds the manager of the provider without starting it. Setup errors that occur after the start are passed to failed.
+func newProvider(f *options, pool *talos.Pool, log logging.Logger, failed context.CancelCauseFunc) (ctrl.Manager, error) {
 	cfg, err := restConfig(f)
 	if err != nil {
 		return nil, fmt.Errorf("cannot load the kubeconfig of the management cluster: %w", err)
@@ -77,19 +70,11 @@ func newProvider(f *options, log logging.Logger, failed context.CancelCauseFunc)
 	if err != nil {
 		return nil, err
 	}
-	options.Shard, options.ManagementCA = watched, managementCA
-	if options.Heartbeat, err = setupHeartbeat(mgr, f, watched); err == nil {
-		err = controller.SetupGated(mgr, options, failed)
-	}
-	if err != nil {
-		options.Pool.Close()
+	options.Shard, options.ManagementCA, options.Pool = watched, managementCA, pool
+	if options.Heartbeat, err = setupHeartbeat(mgr, f, watched); err != nil {
 		return nil, err
 	}
-	if err := setupEndpoints(mgr, f); err != nil {
-		options.Pool.Close()
-		return nil, err
-	}
-	return &provider{mgr: mgr, pool: options.Pool}, nil
+	return mgr, errors.Join(controller.SetupGated(mgr, options, failed), setupEndpoints(mgr, f))
 }
 
 // shardOf returns the shard of clusters that this replica reconciles.
@@ -193,14 +178,11 @@ func controllerOptions(f *options, log logging.Logger) (controller.Options, erro
 	}
 	limiter := ratelimit.New(clock.RealClock{}, f.maxReconcileRate)
 	metrics.Overdue(limiter.Overdue)
-	features := &feature.Flags{}
-	features.Enable(feature.EnableBetaManagementPolicies)
 	return controller.Options{
 		Options: xpcontroller.Options{
 			Logger:                  log,
 			PollInterval:            f.poll,
 			MaxConcurrentReconciles: cmp.Or(f.maxReconcileRate, ratelimit.DefaultConcurrency),
-			Features:                features,
 			Gate:                    new(gate.Gate[schema.GroupVersionKind]),
 			MetricOptions: &xpcontroller.MetricOptions{
 				PollStateMetricInterval: f.pollStateMetric,
@@ -211,7 +193,6 @@ func controllerOptions(f *options, log logging.Logger) (controller.Options, erro
 		Clock: clock.RealClock{},
 		Wait:  f.wait,
 		Pace:  limiter,
-		Pool:  talos.NewPool(talos.Options{}),
 	}, nil
 }
 

@@ -39,7 +39,7 @@ const inventoryKey = "config.k8s.io/owning-inventory"
 // CustomResourceDefinition.
 var errNoKind = errors.New("the cluster does not serve this kind")
 
-// A workload applies manifests to the Kubernetes API of a cluster. The ssa package of siderolabs/go-kubernetes cannot replace it, even
+// A manifestApplier applies manifests to a cluster. The ssa package of siderolabs/go-kubernetes cannot replace it, even
 // with NoPrune: that package always forces conflicts, so it resets scaled replica counts and takes over the fields of other appliers.
 type manifestApplier struct {
 	kube    kubernetes.Interface

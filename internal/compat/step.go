@@ -58,17 +58,13 @@ func nextMinorAdvice(runs *version.Version) string {
 // etcdDowngradeAdvice returns the instructions for downgrading etcd before a Talos rollback. It returns an empty string if both Talos
 // versions include the same etcd minor version.
 func etcdDowngradeAdvice(from, to *version.Version) string {
-	newer, err := releaseOf(from.String())
-	if err != nil {
-		return ""
-	}
-	older, err := releaseOf(to.String())
-	if err != nil || older.etcd == newer.etcd {
+	newer, older := Etcd(from.String()), Etcd(to.String())
+	if newer == "" || older == "" || older == newer {
 		return ""
 	}
 	return fmt.Sprintf(". Before you roll back the first control plane node, take an etcd snapshot, and downgrade etcd: talosctl "+
-		"etcd downgrade enable 3.%d. Wait until talosctl etcd status shows that storage version for all members, or etcd will not start "+
-		"after the rollback", older.etcd)
+		"etcd downgrade enable %s. Wait until talosctl etcd status shows that storage version for all members, or etcd will not start "+
+		"after the rollback", older)
 }
 
 // HasStockInstaller reports whether an installer without customizations is published for a Talos version. From Talos 1.14 on, installers
@@ -77,14 +73,7 @@ func HasStockInstaller(talos string) bool { return Minor(talos) != "1.14" && New
 
 // ChangesEtcd reports whether two Talos versions include different etcd minor versions, in which case the older etcd cannot read the data
 // of the newer one. It returns true if either version is unsupported.
-func ChangesEtcd(from, to string) bool {
-	older, err := releaseOf(from)
-	if err != nil {
-		return true
-	}
-	newer, err := releaseOf(to)
-	return err != nil || older.etcd != newer.etcd
-}
+func ChangesEtcd(from, to string) bool { return Etcd(from) == "" || Etcd(from) != Etcd(to) }
 
 // HasOlderEtcd reports whether a Talos version includes an older etcd minor version than another. Such a member cannot join a cluster in
 // which all members have the newer version.

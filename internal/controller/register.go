@@ -46,15 +46,8 @@ type Options = wiring.Options
 
 // NewScheme returns a scheme with every kind that the provider reads or writes.
 func NewScheme() (*runtime.Scheme, error) {
-	s := runtime.NewScheme()
-	for _, add := range []func(*runtime.Scheme) error{
-		clientgoscheme.AddToScheme, apiextensionsv1.AddToScheme, v1alpha1.AddToScheme,
-	} {
-		if err := add(s); err != nil {
-			return nil, fmt.Errorf("cannot build the scheme: %w", err)
-		}
-	}
-	return s, nil
+	s, kinds := runtime.NewScheme(), runtime.NewSchemeBuilder(clientgoscheme.AddToScheme, apiextensionsv1.AddToScheme, v1alpha1.AddToScheme)
+	return s, kinds.AddToScheme(s)
 }
 
 // CacheOptions returns options that keep the manager's cache small and free of secret data. Only Secrets (metadata only) and Leases with

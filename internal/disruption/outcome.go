@@ -71,7 +71,7 @@ func (r *Runner) act(
 	return o, nil
 }
 
-// classify turns the error of a step into a wait, a rejection or a failure.
+// classifyError turns the error of a step into a wait, a rejection or a failure.
 func (r *Runner) classifyError(ctx context.Context, w Work, o step.Outcome, started bool, err error) (step.Outcome, error) {
 	if blocked, ok := errors.AsType[act.Blocked](err); ok {
 		reason, lock := blocked.Wait()

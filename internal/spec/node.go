@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	kubelet "k8s.io/kubelet/pkg/apis"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -74,10 +75,7 @@ func recordOwned(n *corev1.Node, set ownedMetadata) {
 		return
 	}
 	text, _ := json.Marshal(set) // Encoding strings cannot fail.
-	if n.Annotations == nil {
-		n.Annotations = map[string]string{}
-	}
-	n.Annotations[v1alpha1.AnnotationNodeOwned] = string(text)
+	metav1.SetMetaDataAnnotation(&n.ObjectMeta, v1alpha1.AnnotationNodeOwned, string(text))
 }
 
 // taintID returns the key and the effect of a taint, which are unique on a Node.
@@ -85,15 +83,9 @@ func taintID(t corev1.Taint) string { return t.Key + ":" + string(t.Effect) }
 
 // sameTaints compares two lists of taints. It ignores their order and TimeAdded, which are not part of the spec.
 func sameTaints(a, b []corev1.Taint) bool {
-	plain := func(all []corev1.Taint) []corev1.Taint {
-		all = slices.Clone(all)
-		for i := range all {
-			all[i].TimeAdded = nil
-		}
-		slices.SortFunc(all, func(a, b corev1.Taint) int { return strings.Compare(taintID(a), taintID(b)) })
-		return all
-	}
-	return equality.Semantic.DeepEqual(plain(a), plain(b))
+	byID := func(a, b corev1.Taint) int { return strings.Compare(taintID(a), taintID(b)) }
+	return slices.EqualFunc(slices.SortedFunc(slices.Values(a), byID), slices.SortedFunc(slices.Values(b), byID),
+		func(a, b corev1.Taint) bool { return a.MatchTaint(&b) && a.Value == b.Value })
 }
 
 // isRestrictedLabel reports whether the NodeRestriction admission plugin prevents a kubelet from setting a label on its own Node.

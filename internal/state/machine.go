@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -114,12 +115,8 @@ func (m machine) change() Finding {
 }
 
 func (m machine) allowsUpdates() bool {
-	for _, p := range m.GetManagementPolicies() {
-		if p == xpv2.ManagementActionAll || p == xpv2.ManagementActionUpdate {
-			return true
-		}
-	}
-	return len(m.GetManagementPolicies()) == 0
+	p := m.GetManagementPolicies()
+	return len(p) == 0 || slices.Contains(p, xpv2.ManagementActionAll) || slices.Contains(p, xpv2.ManagementActionUpdate)
 }
 
 // unreachable returns the finding of a machine that does not respond as a member.

@@ -31,14 +31,9 @@ type DaemonSetReader struct {
 }
 
 // matchDaemonSets adds the DaemonSets to the Node of a running target. If they cannot be read, the whole Node is unknown.
-func (o *objects) matchDaemonSets(ctx context.Context, a Access, r nodeReader, target facts.MachineID, settle time.Duration) {
-	i := slices.IndexFunc(o.machines, func(m facts.Machine) bool { return m.ID == target && !isBeingRemoved(m) })
-	if i < 0 {
-		return
-	}
-	m := &o.machines[i]
+func (o *objects) matchDaemonSets(ctx context.Context, a Access, r nodeReader, m *facts.Machine, settle time.Duration) {
 	node, _ := m.Node.Get()
-	if live, _ := m.Live.Get(); !node.Exists || live.Mode != facts.Configured {
+	if live, _ := m.Live.Get(); isBeingRemoved(*m) || !node.Exists || live.Mode != facts.Configured {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)

@@ -101,12 +101,7 @@ func observeVolumes(ctx context.Context, m Machine, wipe []string, o Observation
 }
 
 // readTargetVolumes replaces the volumes from the status of the target with those that the machine reports now.
-func (o *objects) readTargetVolumes(ctx context.Context, a Access, target facts.MachineID) {
-	i := slices.IndexFunc(o.machines, func(m facts.Machine) bool { return m.ID == target })
-	if i < 0 {
-		return
-	}
-	m := &o.machines[i]
+func readTargetVolumes(ctx context.Context, a Access, m *facts.Machine) {
 	if live, _ := m.Live.Get(); live.Mode != facts.Configured {
 		return
 	}

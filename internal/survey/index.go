@@ -75,10 +75,7 @@ func listMachines(ctx context.Context, r client.Reader, in ...client.ListOption)
 }
 
 func keysOf(o client.Object) []string {
-	m, ok := o.(*v1alpha1.TalosMachine)
-	if !ok {
-		return nil
-	}
+	m, _ := o.(*v1alpha1.TalosMachine) // The index has only this kind.
 	keys := append(identify.Claim(m).Keys(), clusterKey(clusterOf(m)))
 	if m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
 		keys = append(keys, controlPlanesKey(clusterOf(m)))

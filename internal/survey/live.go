@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -114,16 +115,16 @@ func observeConfigured(ctx context.Context, id located, role facts.Role, source 
 		EtcdService: facts.Unknown[string](whyNoEtcd), Member: facts.Unknown[facts.MemberID](whyNoEtcd),
 	}
 	var status facts.Known[talos.Status]
-	var g errgroup.Group
-	queryAsync(&g, &status, func() (talos.Status, error) { return id.talosAPI.Status(ctx) })
-	queryAsync(&g, &live.BootID, func() (string, error) { return id.talosAPI.BootID(ctx) })
-	queryAsync(&g, &live.TalosVersion, func() (string, error) { return id.talosAPI.Version(ctx) })
-	queryAsync(&g, &live.Nodename, func() (string, error) { return id.talosAPI.Nodename(ctx) })
+	var g sync.WaitGroup
+	g.Go(func() { status = known(id.talosAPI.Status(ctx)) })
+	g.Go(func() { live.BootID = known(id.talosAPI.BootID(ctx)) })
+	g.Go(func() { live.TalosVersion = known(id.talosAPI.Version(ctx)) })
+	g.Go(func() { live.Nodename = known(id.talosAPI.Nodename(ctx)) })
 	if role == facts.ControlPlane {
-		queryAsync(&g, &live.Checkpoint, func() (string, error) { return id.talosAPI.Checkpoint(ctx) })
-		g.Go(func() error { observeEtcd(ctx, id.talosAPI, &s, &live, source); return nil })
+		g.Go(func() { live.Checkpoint = known(id.talosAPI.Checkpoint(ctx)) })
+		g.Go(func() { observeEtcd(ctx, id.talosAPI, &s, &live, source) })
 	}
-	_ = g.Wait() // No goroutine returns an error; failed queries become unknown facts.
+	g.Wait()
 
 	st, ok := status.Get()
 	if !ok {
@@ -158,11 +159,11 @@ func observeEtcd(ctx context.Context, talosAPI Machine, s *machineResponse, live
 		return
 	}
 	brief := service.Unhealthy && source != facts.Survey
-	var g errgroup.Group
-	queryAsync(&g, &s.status, func() (talos.EtcdStatus, error) { return askEtcd(ctx, brief, talosAPI.EtcdStatus) })
-	queryAsync(&g, &s.members, func() ([]talos.Member, error) { return askEtcd(ctx, brief, talosAPI.EtcdMembers) })
-	queryAsync(&g, &s.alarms, func() ([]talos.Alarm, error) { return askEtcd(ctx, brief, talosAPI.EtcdAlarms) })
-	_ = g.Wait() // No goroutine returns an error.
+	var g sync.WaitGroup
+	g.Go(func() { s.status = known(askEtcd(ctx, brief, talosAPI.EtcdStatus)) })
+	g.Go(func() { s.members = known(askEtcd(ctx, brief, talosAPI.EtcdMembers)) })
+	g.Go(func() { s.alarms = known(askEtcd(ctx, brief, talosAPI.EtcdAlarms)) })
+	g.Wait()
 }
 
 // unhealthyEtcdWait is how long a query for the status waits for a member that fails its health check. Decisions use the full timeout.
@@ -210,14 +211,6 @@ func memberOf(status facts.Known[talos.EtcdStatus]) facts.Known[facts.MemberID] 
 		return facts.Of(facts.MemberID(st.Member))
 	}
 	return facts.Unknown[facts.MemberID](status.Why())
-}
-
-// queryAsync runs one query in a goroutine and stores its result, or the reason why the result is unknown.
-func queryAsync[T any](g *errgroup.Group, into *facts.Known[T], ask func() (T, error)) {
-	g.Go(func() error {
-		*into = known(ask())
-		return nil
-	})
 }
 
 // known converts a value and an error to a fact, which is unknown if err is not nil.

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
@@ -90,25 +90,23 @@ func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Acce
 		Etcd: facts.Unknown[talos.EtcdStatus](whyNoEtcd),
 	}
 	var status talos.Status
-	var g errgroup.Group
-	g.Go(func() (err error) {
+	var g sync.WaitGroup
+	g.Go(func() {
 		status, err = id.talosAPI.Status(ctx)
 		if err == nil && m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
 			o.Etcd = observeMember(ctx, id.talosAPI, status)
 		}
-		return err
 	})
-	queryAsync(&g, &o.Live.TalosVersion, func() (string, error) { return id.talosAPI.Version(ctx) })
+	g.Go(func() { o.Live.TalosVersion = known(id.talosAPI.Version(ctx)) })
 	if m.Spec.ForProvider.Role != v1alpha1.RoleControlPlane {
-		queryAsync(&g, &o.Live.Nodename, func() (string, error) { return id.talosAPI.Nodename(ctx) }) // The Cache covers control planes.
+		g.Go(func() { o.Live.Nodename = known(id.talosAPI.Nodename(ctx)) }) // The Cache covers control planes.
 	}
-	g.Go(func() error {
+	g.Go(func() {
 		// Read the boot ID first. If a later read returns the same ID, the configuration was read during that boot.
 		o.Live.BootID = known(id.talosAPI.BootID(ctx))
 		o.Config = known(id.talosAPI.Config(ctx))
-		return nil
 	})
-	if err := g.Wait(); err != nil {
+	if g.Wait(); err != nil {
 		return Observation{}, err
 	}
 	o.Live.Stage, o.Live.Ready, o.Unmet = status.Stage, status.Ready, status.Unmet

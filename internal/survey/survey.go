@@ -183,11 +183,11 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	if err := s.addClaimsOfLiveUUIDs(ctx, o); err != nil {
 		return facts.Cluster{}, err
 	}
-	o.readTargetVolumes(ctx, access, target)
 	o.matchNodes(ctx, nodes, target)
-	o.matchDaemonSets(ctx, access, nodes, target, s.Settle)
 	f := o.facts(facts.Survey) // It shares the machines.
 	if i := slices.IndexFunc(o.machines, func(m facts.Machine) bool { return m.ID == target }); i >= 0 {
+		readTargetVolumes(ctx, access, &o.machines[i])
+		o.matchDaemonSets(ctx, access, nodes, &o.machines[i], s.Settle)
 		found := facts.TargetFacts{MayHoldVirtualIP: mayHoldVirtualIP(ctx, access, o.machines[i])}
 		o.matchControlPlane(ctx, access, nodes, i, &found)
 		found.Blocked, found.TalosBlocked = o.preflight(ctx, access, f, nodes.all(), i)

@@ -34,9 +34,9 @@ func claimObserved(req *fnv1.RunFunctionRequest) *fnv1.Condition {
 		decode(req.GetObserved().GetComposite().GetResource(), &composite) != nil:
 		return nil
 	case !equality.Semantic.DeepEqual(claim.Spec, composite.Spec):
-		return newCondition(topology.TypeClaimObserved, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonSpecDiffers,
+		return falseCondition(topology.TypeClaimObserved, topology.ReasonSpecDiffers,
 			"The composite does not have the spec of the claim yet. If this lasts, undo any direct edit of the composite")
 	}
-	return newCondition(topology.TypeClaimObserved, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonSpecMatches,
+	return trueCondition(topology.TypeClaimObserved, topology.ReasonSpecMatches,
 		fmt.Sprintf("Generation %d", claim.Metadata.Generation))
 }

@@ -21,7 +21,7 @@ import (
 // Conditions returns the conditions of the topology. It returns all of them on every reconcile, because an omitted condition keeps its
 // last value. A message must not change while the cluster is unchanged, or every poll would trigger another reconcile.
 func Conditions(in *Input, p Plan) []*fnv1.Condition {
-	valid := newCondition(topology.TypeValid, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonValid, "")
+	valid := trueCondition(topology.TypeValid, topology.ReasonValid, "")
 	if p.SpecErr != nil {
 		valid = invalidCondition(p.SpecErr)
 	}
@@ -56,39 +56,31 @@ func mirror(t string, c planner.Condition) []*fnv1.Condition {
 
 // invalidCondition returns the Valid condition for a topology that is not applied because of err.
 func invalidCondition(err error) *fnv1.Condition {
-	return newCondition(topology.TypeValid, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "No changes are applied: "+
-		err.Error())
+	return falseCondition(topology.TypeValid, topology.ReasonInvalid, "No changes are applied: "+err.Error())
 }
 
 func clusterReady(in *Input, p Plan) *fnv1.Condition {
 	c := in.Cluster
 	switch {
 	case p.AwaitsTeardown:
-		return newCondition(
-			topology.TypeClusterReady,
-			fnv1.Status_STATUS_CONDITION_FALSE,
-			topology.ReasonAwaitingTeardown,
-			"Objects from an earlier topology with this name still exist. Resumes automatically when they are deleted: "+planner.JoinTruncated(
-				in.Earlier,
-			),
-		)
+		return falseCondition(topology.TypeClusterReady, topology.ReasonAwaitingTeardown,
+			"Objects from an earlier topology with this name still exist. Resumes automatically when they are deleted: "+
+				planner.JoinTruncated(in.Earlier))
 	case !c.Exists && p.SpecErr != nil:
-		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "The TalosCluster is "+
-			"not created until the topology is valid")
+		return falseCondition(topology.TypeClusterReady, topology.ReasonInvalid, "The TalosCluster is not created until the topology is valid")
 	case !c.Exists && in.controlPlaneGroup() != nil && !p.CanComposeCluster:
-		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonAwaitingEndpoint,
+		return falseCondition(topology.TypeClusterReady, topology.ReasonAwaitingEndpoint,
 			"The TalosCluster is not created yet: "+in.clusterWait(p))
 	case c.Ready.True():
-		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_TRUE, c.Ready.Reason, c.Ready.Message)
+		return trueCondition(topology.TypeClusterReady, c.Ready.Reason, c.Ready.Message)
 	case (c.Ready.Reason == "" || c.Ready.Stale) && c.Synced.Status == string(corev1.ConditionFalse):
 		// A reconcile that fails early, for example without a ProviderConfig, reports its error only in Synced.
-		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotObserved, "The TalosCluster "+
-			"cannot be reconciled: "+c.Synced.Message)
+		return falseCondition(topology.TypeClusterReady, topology.ReasonNotObserved, "The TalosCluster cannot be reconciled: "+c.Synced.Message)
 	case c.Ready.Reason == "" || c.Ready.Stale:
 		return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_UNKNOWN, topology.ReasonNotObserved, "The TalosCluster has "+
 			"no status yet")
 	}
-	return newCondition(topology.TypeClusterReady, fnv1.Status_STATUS_CONDITION_FALSE, c.Ready.Reason, c.Ready.Message)
+	return falseCondition(topology.TypeClusterReady, c.Ready.Reason, c.Ready.Message)
 }
 
 func machinesReady(p Plan) *fnv1.Condition {
@@ -101,46 +93,39 @@ func machinesReady(p Plan) *fnv1.Condition {
 
 	switch {
 	case len(p.Planned) == 0:
-		return newCondition(
-			topology.TypeMachinesReady,
-			fnv1.Status_STATUS_CONDITION_FALSE,
-			topology.ReasonNotObserved,
-			"There are no machines yet",
-		)
+		return falseCondition(topology.TypeMachinesReady, topology.ReasonNotObserved, "There are no machines yet")
 	case len(waiting) == 0:
-		return newCondition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllReady, "")
+		return trueCondition(topology.TypeMachinesReady, topology.ReasonAllReady, "")
 	}
-	return newCondition(topology.TypeMachinesReady, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotReady,
+	return falseCondition(topology.TypeMachinesReady, topology.ReasonNotReady,
 		fmt.Sprintf("%d of %d machines are not ready: %s", len(waiting), len(p.inService())+len(missing), summarizeMachines(waiting)))
 }
 
 // upToDate returns the condition that reports whether the machines run the spec. Unapproved machines are ignored.
 func upToDate(in *Input, p Plan) *fnv1.Condition {
 	if p.SpecErr != nil {
-		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInvalid, "The spec is not "+
-			"applied: "+p.SpecErr.Error())
+		return falseCondition(topology.TypeMachinesUpToDate, topology.ReasonInvalid, "The spec is not applied: "+p.SpecErr.Error())
 	}
 	approved, behind := p.countApproved()
 	// Until Crossplane has applied the spec and the provider has observed it, the machines report on the previous spec.
 	isStale := in.Owner.Unsynced || in.Cluster.Ready.Stale
 	switch {
 	case approved == 0:
-		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonNotObserved, "No machine is "+
-			"approved yet")
+		return falseCondition(topology.TypeMachinesUpToDate, topology.ReasonNotObserved, "No machine is approved yet")
 	case len(behind) == 0 && (isStale || in.Cluster.Behind):
-		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonBehind,
+		return falseCondition(topology.TypeMachinesUpToDate, topology.ReasonBehind,
 			"The TalosCluster has not reported a complete rollout of the current spec yet")
 	case len(behind) == 0 && len(p.outdatedMachines()) > 0:
-		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonBehind,
+		return falseCondition(topology.TypeMachinesUpToDate, topology.ReasonBehind,
 			"The VMs of these machines have an outdated template: "+planner.JoinTruncated(p.outdatedMachines()))
 	case len(behind) == 0:
-		return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllUpToDate, "")
+		return trueCondition(topology.TypeMachinesUpToDate, topology.ReasonAllUpToDate, "")
 	}
 	reason := topology.ReasonBehind
 	if !isStale && slices.ContainsFunc(behind, Planned.hasFailedUpdate) {
 		reason = topology.ReasonUpdateFailed
 	}
-	return newCondition(topology.TypeMachinesUpToDate, fnv1.Status_STATUS_CONDITION_FALSE, reason,
+	return falseCondition(topology.TypeMachinesUpToDate, reason,
 		fmt.Sprintf("%d of %d machines are not up to date: %s", len(behind), approved, summarizeMachines(behind)))
 }
 
@@ -207,15 +192,15 @@ func (p Planned) isStuck() bool {
 func machinesListed(p Plan) *fnv1.Condition {
 	switch {
 	case len(p.MissingInventory) > 0:
-		return newCondition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonInventoryUnknown,
+		return falseCondition(topology.TypeMachinesListed, topology.ReasonInventoryUnknown,
 			"The inventory of these pools does not exist or cannot be read, so their machines are left unchanged: "+
 				strings.Join(p.MissingInventory, ", ")+". Create the inventory in the namespace of the cluster, or correct the pool's from field")
 	case len(p.Kept) > 0:
 	case len(p.Short) > 0:
-		return newCondition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonTooFew,
+		return falseCondition(topology.TypeMachinesListed, topology.ReasonTooFew,
 			"Pools with fewer approved machines than replicas: "+strings.Join(p.Short, ", "))
 	default:
-		return newCondition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonAllListed, "")
+		return trueCondition(topology.TypeMachinesListed, topology.ReasonAllListed, "")
 	}
 
 	orRestorePool := ""
@@ -223,35 +208,30 @@ func machinesListed(p Plan) *fnv1.Condition {
 		orRestorePool = ", or restore its pool and from.class if it is a VM"
 	}
 
-	return newCondition(topology.TypeMachinesListed, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonKept,
+	return falseCondition(topology.TypeMachinesListed, topology.ReasonKept,
 		fmt.Sprintf("These machines are no longer listed but are kept: %s. To remove a machine, add its name to spec.removals. To keep "+
 			"it, list it again%s", strings.Join(p.Kept, ", "), orRestorePool))
 }
 
 func removalCondition(r planner.Removal) *fnv1.Condition {
-	status := fnv1.Status_STATUS_CONDITION_TRUE
 	if r.Step == planner.Nothing {
-		status = fnv1.Status_STATUS_CONDITION_FALSE
+		return falseCondition(topology.TypeRemoval, r.Reason, r.Message)
 	}
-	return newCondition(topology.TypeRemoval, status, r.Reason, r.Message)
+	return trueCondition(topology.TypeRemoval, r.Reason, r.Message)
 }
 
 func deletionProtected(in *Input, p Plan) *fnv1.Condition {
 	if p.composesNothing() {
-		return newCondition(
-			topology.TypeDeletionProtected,
-			fnv1.Status_STATUS_CONDITION_FALSE,
-			topology.ReasonNothingToProtect,
-			"The topology has not composed any resources, so it can be deleted",
-		)
+		return falseCondition(topology.TypeDeletionProtected, topology.ReasonNothingToProtect,
+			"The topology has not composed any resources, so it can be deleted")
 	}
 	if in.Owner.AllowDelete && len(p.Endangered) > 0 {
-		return newCondition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonMachinesOrphaned,
+		return trueCondition(topology.TypeDeletionProtected, topology.ReasonMachinesOrphaned,
 			"Deleting the topology would destroy the VMs of these orphaned machines: "+planner.JoinTruncated(p.Endangered)+". Only a VM with "+
 				"spec.managementPolicies can be kept. To tear down the cluster, add Delete to spec.managementPolicies of each TalosMachine")
 	}
 	if in.Owner.AllowDelete && !in.Cluster.RefusesTeardown {
-		return newCondition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonAllowed,
+		return falseCondition(topology.TypeDeletionProtected, topology.ReasonAllowed,
 			"Deleting the topology tears down the cluster and wipes its machines. Remove the annotation "+v1alpha1.AnnotationAllowDelete+" "+
 				"to protect it again")
 	}
@@ -261,15 +241,23 @@ func deletionProtected(in *Input, p Plan) *fnv1.Condition {
 	}
 	for _, name := range wanted {
 		if !in.Guards[name].True() {
-			return newCondition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_FALSE, topology.ReasonProtecting, "The Usage "+
+			return falseCondition(topology.TypeDeletionProtected, topology.ReasonProtecting, "The Usage "+
 				"that protects the topology is not ready yet")
 		}
 	}
 	if in.Cluster.RefusesTeardown {
-		return newCondition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_TRUE, reasons.SelfManaged, teardownRefusal(in).Error())
+		return trueCondition(topology.TypeDeletionProtected, reasons.SelfManaged, teardownRefusal(in).Error())
 	}
-	return newCondition(topology.TypeDeletionProtected, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonProtected,
+	return trueCondition(topology.TypeDeletionProtected, topology.ReasonProtected,
 		"To tear down the cluster, annotate this resource with "+v1alpha1.AnnotationAllowDelete+": \"true\" and delete it")
+}
+
+func trueCondition(t, reason, message string) *fnv1.Condition {
+	return newCondition(t, fnv1.Status_STATUS_CONDITION_TRUE, reason, message)
+}
+
+func falseCondition(t, reason, message string) *fnv1.Condition {
+	return newCondition(t, fnv1.Status_STATUS_CONDITION_FALSE, reason, message)
 }
 
 func newCondition(t string, s fnv1.Status, reason, message string) *fnv1.Condition {

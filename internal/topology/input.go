@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -87,12 +88,7 @@ type Owner struct {
 }
 
 // Base returns the name of the cluster, which is also the name prefix of the other composed resources.
-func (o Owner) Base() string {
-	if o.Claim != "" {
-		return o.Claim
-	}
-	return o.Name
-}
+func (o Owner) Base() string { return cmp.Or(o.Claim, o.Name) }
 
 // Cluster is the observed state of the TalosCluster.
 type Cluster struct {

@@ -1,7 +1,6 @@
 package topology
 
 import (
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -305,18 +304,11 @@ func (in *Input) observeCluster(r *fnv1.Resource) error {
 }
 
 func (in *Input) observeSecret(r *fnv1.Resource) error {
-	data, _, err := unstructured.NestedStringMap(r.GetResource().AsMap(), "data")
-	if err != nil {
+	s := &corev1.Secret{Data: map[string][]byte{}}
+	if err := decode(r.GetResource(), s); err != nil {
 		return fmt.Errorf("cannot read the connection Secret: %w", err)
 	}
-	in.Secret = map[string][]byte{}
-	for key, value := range data {
-		raw, err := base64.StdEncoding.DecodeString(value)
-		if err != nil {
-			return fmt.Errorf("cannot read the key %q of the connection Secret: it is not base64", key)
-		}
-		in.Secret[key] = raw
-	}
+	in.Secret = s.Data
 	return nil
 }
 

@@ -160,9 +160,9 @@ func vmsReady(in *Input, p Plan) *fnv1.Condition {
 	case len(byState[topology.ReasonDeleting]) > 0:
 		reason, message = topology.ReasonDeleting, "Deleting the VMs of "+planner.JoinTruncated(byState[topology.ReasonDeleting])
 	default:
-		return newCondition(topology.TypeVMsReady, fnv1.Status_STATUS_CONDITION_TRUE, topology.ReasonRunning, sharedDomainNotice(in, p))
+		return trueCondition(topology.TypeVMsReady, topology.ReasonRunning, sharedDomainNotice(in, p))
 	}
-	return newCondition(topology.TypeVMsReady, fnv1.Status_STATUS_CONDITION_FALSE, reason, message)
+	return falseCondition(topology.TypeVMsReady, reason, message)
 }
 
 // sharedDomainNotice names two control planes in one failure domain while another domain has none, or is empty.

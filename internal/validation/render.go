@@ -241,8 +241,7 @@ func (j *Validator) validateRole(ctx context.Context, c *v1alpha1.TalosCluster, 
 	m.SetName("machine")
 	m.Spec.ForProvider = v1alpha1.TalosMachineParameters{Role: role, Address: "192.0.2.1", Install: v1alpha1.MachineInstall{Disk: "/dev/sda"}}
 	v := j.renderSample(ctx, c, m, "each machine")
-	var pe *machineconfig.PatchError
-	if !errors.As(v.err, &pe) || pe.Malformed {
+	if pe, ok := errors.AsType[*machineconfig.PatchError](v.err); !ok || pe.Malformed {
 		return v
 	}
 	m.Spec.ForProvider.Install = v1alpha1.MachineInstall{DiskSelector: &v1alpha1.DiskSelector{Size: ">= 1GB"}}
@@ -286,12 +285,10 @@ func (v renderResult) newError(before func() renderResult) error {
 	if was := before(); was.err != nil && was.err.Error() == v.err.Error() {
 		return nil
 	}
-	var fe *machineconfig.FieldError
-	if errors.As(v.err, &fe) {
+	if fe, ok := errors.AsType[*machineconfig.FieldError](v.err); ok {
 		return &machineconfig.FieldError{Field: "spec.forProvider." + fe.Field, Value: fe.Value, Problem: fe.Problem}
 	}
-	var pe *machineconfig.PatchError
-	if errors.As(v.err, &pe) {
+	if pe, ok := errors.AsType[*machineconfig.PatchError](v.err); ok {
 		return pe
 	}
 	return fmt.Errorf("invalid configuration: %w", v.err)

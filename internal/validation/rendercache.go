@@ -1,6 +1,7 @@
 package validation
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -38,11 +39,7 @@ func (r *renderCache) find(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) (
 	if i < 0 {
 		return renderResult{}, false
 	}
-	in := c
-	if in == nil {
-		in = sampleCluster()
-	}
-	return known[i].result, validateFields(in, m) == nil
+	return known[i].result, validateFields(cmp.Or(c, sampleCluster()), m) == nil
 }
 
 func (r *renderCache) add(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, v renderResult) {

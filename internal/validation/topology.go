@@ -181,12 +181,10 @@ func checkAddresses(p v1alpha1.TalosMachineParameters) error {
 
 // renameField returns the error with its field path translated to the corresponding path in a topology.
 func renameField(err error, name func(string) string) error {
-	var fe *machineconfig.FieldError
-	if errors.As(err, &fe) {
+	if fe, ok := errors.AsType[*machineconfig.FieldError](err); ok {
 		return &machineconfig.FieldError{Field: name(fe.Field), Value: fe.Value, Problem: fe.Problem}
 	}
-	var pe *machineconfig.PatchError
-	if errors.As(err, &pe) {
+	if pe, ok := errors.AsType[*machineconfig.PatchError](err); ok {
 		return &machineconfig.PatchError{Name: name(pe.Name), Problem: pe.Problem, Malformed: pe.Malformed}
 	}
 	return err

@@ -13,7 +13,6 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
-	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
@@ -127,11 +126,5 @@ func outOfServiceNotice(c *v1alpha1.TalosCluster) string {
 
 // CheckAddresses rejects an address or a maintenance address that is not a valid address of a single machine.
 func CheckAddresses(p v1alpha1.TalosMachineParameters) error {
-	if _, err := address.Parse(p.Address); err != nil {
-		return fmt.Errorf("cannot use spec.forProvider.address %q: %w", p.Address, err)
-	}
-	if _, err := address.Parse(cmp.Or(p.MaintenanceAddress, p.Address)); err != nil {
-		return fmt.Errorf("cannot use spec.forProvider.maintenanceAddress %q: %w", p.MaintenanceAddress, err)
-	}
-	return nil
+	return renameField(checkAddresses(p), func(field string) string { return "spec.forProvider." + field })
 }

@@ -50,8 +50,5 @@ func (*clusterValidator) ValidateDelete(_ context.Context, c *v1alpha1.TalosClus
 		return nil, nil
 	}
 	allowed := c.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true"
-	if r := deleteguard.CheckDeleteCluster(c.GetName(), allowed, c.Status.AtProvider.SelfManaged); r != nil {
-		return nil, refusalError(r)
-	}
-	return nil, nil
+	return nil, refusalError(deleteguard.CheckDeleteCluster(c.GetName(), allowed, c.Status.AtProvider.SelfManaged))
 }

@@ -91,10 +91,8 @@ func (v *machineValidator) ValidateDelete(ctx context.Context, m *v1alpha1.Talos
 	}
 	if m.ClusterName() == "" {
 		// The cluster selector was never resolved, so there is no cluster to survey.
-		if r := deleteguard.CheckDelete("TalosMachine", m.GetName(), m.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true"); r != nil {
-			return nil, refusalError(r)
-		}
-		return nil, nil
+		allowed := m.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true"
+		return nil, refusalError(deleteguard.CheckDelete("TalosMachine", m.GetName(), allowed))
 	}
 	cluster := types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}
 	f, err := v.readDeleteFacts(ctx, cluster, m)
@@ -112,10 +110,7 @@ func (v *machineValidator) ValidateDelete(ctx context.Context, m *v1alpha1.Talos
 	if err != nil {
 		return nil, err
 	}
-	if r := operation.BlocksRemoval(f, target, others); r != nil {
-		return nil, refusalError(r)
-	}
-	return nil, nil
+	return nil, refusalError(operation.BlocksRemoval(f, target, others))
 }
 
 // readDeleteFacts reads the facts that are needed to validate a deletion. A worker does not affect quorum, so the other machines are not
@@ -148,4 +143,9 @@ func (v *machineValidator) validate(ctx context.Context, m *v1alpha1.TalosMachin
 }
 
 // refusalError prefixes a refusal with its reason, so that users and scripts can match the reason in kubectl output.
-func refusalError(r *guard.Refusal) error { return fmt.Errorf("%s: %w", r.Reason, r) }
+func refusalError(r *guard.Refusal) error {
+	if r == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", r.Reason, r)
+}

@@ -55,10 +55,7 @@ func (v *operationValidator) ValidateCreate(ctx context.Context, op *v1alpha1.Ta
 	if r != nil && r.Reason == reasons.ClusterTransitioning {
 		return admission.Warnings{r.Error()}, nil
 	}
-	if r != nil {
-		return nil, refusalError(r)
-	}
-	return nil, nil
+	return nil, refusalError(r)
 }
 
 const (

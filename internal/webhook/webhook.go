@@ -6,7 +6,7 @@
 package webhook
 
 import (
-	"fmt"
+	"errors"
 
 	"k8s.io/utils/clock"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -23,24 +23,15 @@ import (
 func Setup(mgr ctrl.Manager, reader client.Reader) error {
 	s, j := survey.NewWith(reader, nil, nil, clock.RealClock{}), validation.New(configMapsIn(reader))
 	machines := newMachineWebhook(survey.Index(mgr.GetClient(), mgr.GetFieldIndexer()), reader, s, j)
-	err := ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosMachine{}).
-		WithValidator(composedValidator[*v1alpha1.TalosMachine]{machines}).Complete()
-	if err != nil {
-		return fmt.Errorf("cannot set up the TalosMachine webhook: %w", err)
-	}
-	err = ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosCluster{}).
-		WithValidator(composedValidator[*v1alpha1.TalosCluster]{&clusterValidator{configs: j, reader: reader}}).Complete()
-	if err != nil {
-		return fmt.Errorf("cannot set up the TalosCluster webhook: %w", err)
-	}
-	err = ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosOperation{}).
-		WithValidator(&operationValidator{reader: reader, survey: s}).Complete()
-	if err != nil {
-		return fmt.Errorf("cannot set up the TalosOperation webhook: %w", err)
-	}
+	clusters := &clusterValidator{configs: j, reader: reader}
+	err := errors.Join(
+		ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosMachine{}).WithValidator(composedValidator[*v1alpha1.TalosMachine]{machines}).Complete(),
+		ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosCluster{}).WithValidator(composedValidator[*v1alpha1.TalosCluster]{clusters}).Complete(),
+		ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosOperation{}).WithValidator(&operationValidator{reader: reader, survey: s}).Complete(),
+	)
 	setupApprovals(mgr.GetWebhookServer())
 	setupAccidents(mgr.GetWebhookServer(), reader)
 	setupClasses(mgr.GetWebhookServer(), mgr.GetRESTMapper(), reader)
 	mgr.GetWebhookServer().Register(topologyPath, &admission.Webhook{Handler: &topologyValidator{configs: j, reader: reader}})
-	return nil
+	return err
 }

@@ -186,11 +186,3 @@ func bootstrappingCondition(m facts.Machine, prefix string) xpv2.Condition {
 	message := fmt.Sprintf("%s %s; waiting until its etcd is up", prefix, m.Name)
 	return conditions.New(xpv2.TypeReady, corev1.ConditionFalse, reasons.Bootstrapping, message)
 }
-
-// releaseLock releases the lock if an interrupted reconcile of this cluster still holds it.
-func (e *external) releaseLock(ctx context.Context, c *v1alpha1.TalosCluster) error {
-	if err := e.locks.Release(ctx, name(c), holderOf(c)); err != nil {
-		return fmt.Errorf("cannot release the cluster lock: %w", err)
-	}
-	return nil
-}

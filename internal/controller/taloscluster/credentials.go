@@ -1,12 +1,13 @@
 package taloscluster
 
 import (
+	certutil "k8s.io/client-go/util/cert"
+
 	"bytes"
 	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/base64"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"slices"
@@ -199,8 +200,8 @@ func inspectTalosconfig(data []byte, w desiredCredentials) (*x509.Certificate, s
 		Context  string `json:"context"`
 		Contexts map[string]struct {
 			Endpoints []string `json:"endpoints"`
-			CA        string   `json:"ca"`
-			Crt       string   `json:"crt"`
+			CA        []byte   `json:"ca"`
+			Crt       []byte   `json:"crt"`
 		} `json:"contexts"`
 	}
 	if err := yaml.Unmarshal(data, &cfg); err != nil {
@@ -210,38 +211,22 @@ func inspectTalosconfig(data []byte, w desiredCredentials) (*x509.Certificate, s
 	if !ok {
 		return nil, "talosconfig has no current context"
 	}
-	cert := parseCertificate(decodeBase64(ctx.Crt))
+	cert := parseCertificate(ctx.Crt)
 	switch {
 	case cert == nil:
 		return nil, "talosconfig has no client certificate"
 	case !slices.Equal(slices.Sorted(slices.Values(ctx.Endpoints)), w.endpoints):
 		return cert, "talosconfig points to different control planes"
-	case !bytes.Equal(decodeBase64(ctx.CA), w.talosCA):
+	case !bytes.Equal(ctx.CA, w.talosCA):
 		return cert, "talosconfig trusts a different CA"
 	}
 	return cert, ""
 }
 
-// decodeBase64 returns the decoded text, or nil if it is not valid base64.
-func decodeBase64(text string) []byte {
-	data, err := base64.StdEncoding.DecodeString(text)
-	if err != nil {
-		return nil
-	}
-	return data
-}
-
 // parseCertificate returns the first certificate in PEM data, or nil if it cannot be parsed.
 func parseCertificate(text []byte) *x509.Certificate {
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return nil
-	}
-	cert, err := x509.ParseCertificate(block.Bytes)
-	if err != nil {
-		return nil
-	}
-	return cert
+	all, _ := certutil.ParseCertsPEM(text)
+	return cmp.Or(all...)
 }
 
 func desiredCredentialsOf(c *v1alpha1.TalosCluster, f facts.Cluster, p *clusterPKI) desiredCredentials {

@@ -182,7 +182,7 @@ func (e *external) nextTask(
 	}
 	if lock.Of(holderOf(c)) != nil {
 		return func(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
-			return managed.ExternalUpdate{}, e.releaseLock(ctx, c)
+			return managed.ExternalUpdate{}, e.locks.Release(ctx, name(c), holderOf(c))
 		}, nil
 	}
 	if credentials != nil {

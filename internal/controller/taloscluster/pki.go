@@ -151,11 +151,7 @@ func (k *pkiStore) newBundleData(ctx context.Context, c *v1alpha1.TalosCluster, 
 			return nil, fmt.Errorf("cannot generate a PKI: %w", err)
 		}
 		s.Annotations[v1alpha1.AnnotationTalosContract] = c.DesiredVersions().Talos
-		data, err := b.Marshal()
-		if err != nil {
-			return data, fmt.Errorf("cannot encode the PKI: %w", err)
-		}
-		return data, nil
+		return b.Marshal()
 	}
 	data, err := k.readSource(ctx, c)
 	if err != nil {

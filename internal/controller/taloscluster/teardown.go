@@ -44,13 +44,7 @@ func (e *external) observeTeardown(ctx context.Context, c *v1alpha1.TalosCluster
 // remainingMachines returns the machines that must still be torn down: approved machines, which may have been configured, whose removal
 // is not complete.
 func remainingMachines(f facts.Cluster) []facts.Machine {
-	var left []facts.Machine
-	for _, m := range f.Machines {
-		if m.Approved && !m.Removed {
-			left = append(left, m)
-		}
-	}
-	return left
+	return slices.DeleteFunc(slices.Clone(f.Machines), func(m facts.Machine) bool { return !m.Approved || m.Removed })
 }
 
 // Delete advances the teardown of a cluster. It deletes the PKI once no machine needs it.
@@ -61,7 +55,7 @@ func (e *external) Delete(ctx context.Context, c *v1alpha1.TalosCluster) (manage
 		e.markRemoval(c, "", corev1.ConditionFalse, xpv2.ConditionReason(refusal.Reason), refusal.Error())
 		return managed.ExternalDelete{}, refusal
 	}
-	if err := e.releaseLock(ctx, c); err != nil {
+	if err := e.locks.Release(ctx, name(c), holderOf(c)); err != nil {
 		return managed.ExternalDelete{}, err
 	}
 	switch {

@@ -41,10 +41,7 @@ func (f *finalizer) AddFinalizer(ctx context.Context, obj resource.Object) error
 
 // RemoveFinalizer removes the finalizer, unless the removal is past the point of no return and not complete.
 func (f *finalizer) RemoveFinalizer(ctx context.Context, obj resource.Object) error {
-	mg, ok := obj.(*v1alpha1.TalosMachine)
-	if !ok {
-		return fmt.Errorf("cannot remove the finalizer of a %T: not a TalosMachine", obj)
-	}
+	mg, _ := obj.(*v1alpha1.TalosMachine) // The reconciler has only this kind.
 	if meta.FinalizerExists(mg, v1alpha1.FinalizerMachine) {
 		if err := f.recordFailedChange(ctx, mg); err != nil {
 			return err

@@ -25,10 +25,7 @@ type initializer struct {
 
 // Initialize implements managed.Initializer.
 func (i *initializer) Initialize(ctx context.Context, obj resource.Managed) error {
-	mg, ok := obj.(*v1alpha1.TalosMachine)
-	if !ok {
-		return fmt.Errorf("cannot initialize a %T: not a TalosMachine", obj)
-	}
+	mg, _ := obj.(*v1alpha1.TalosMachine) // The reconciler has only this kind.
 	if mg.ClusterName() == "" {
 		return nil
 	}

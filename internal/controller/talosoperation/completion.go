@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
@@ -58,12 +59,8 @@ func (p *reconcileState) failureMessage() string {
 
 // firstMachineFailure returns the failure message of the first failed machine, or an empty string.
 func (p *reconcileState) firstMachineFailure() string {
-	for _, t := range p.record.Turns {
-		if t.Failed != "" {
-			return t.Failed
-		}
-	}
-	return ""
+	t, _ := facts.Find(p.record.Turns, func(t v1alpha1.OperationTurn) bool { return t.Failed != "" })
+	return t.Failed
 }
 
 // stop ends the operation early, as Failed or Cancelled. The deletion of its cluster counts as a cancellation.

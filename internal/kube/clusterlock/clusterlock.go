@@ -103,10 +103,8 @@ func (i *Info) Full(limit int) *HeldError {
 	if limit == 0 || i == nil || !i.Shared || limit > len(i.Others)+1 {
 		return nil
 	}
-	for _, o := range append([]Info{*i}, i.Others...) {
-		if o.Expired {
-			return nil // A new holder replaces the expired one.
-		}
+	if i.Expired || slices.ContainsFunc(i.Others, func(o Info) bool { return o.Expired }) {
+		return nil // A new holder replaces the expired one.
 	}
 	return &HeldError{Info: *i, Limit: limit}
 }

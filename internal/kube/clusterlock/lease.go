@@ -13,6 +13,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -183,10 +184,7 @@ func (l *Locks) write(ctx context.Context, key types.NamespacedName, lease *coor
 	}
 	err := encode(lease, s, l.clock.Now())
 	if l.labels != nil {
-		labels := map[string]string{}
-		maps.Copy(labels, lease.GetLabels())
-		maps.Copy(labels, l.labels(key))
-		lease.SetLabels(labels)
+		lease.SetLabels(labels.Merge(lease.GetLabels(), l.labels(key)))
 	}
 	if err == nil && lease.GetResourceVersion() == "" {
 		err = l.client.Create(ctx, lease)

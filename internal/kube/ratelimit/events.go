@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
@@ -15,6 +16,12 @@ import (
 const coalescePerObject = time.Millisecond
 
 type requests = workqueue.TypedRateLimitingInterface[reconcile.Request]
+
+// Enqueue adds requests with a priority and a delay to the queue of a controller.
+func Enqueue(q requests, priority int, after time.Duration, all ...reconcile.Request) {
+	withPriorities, _ := q.(priorityqueue.PriorityQueue[reconcile.Request]) // Limiter.Options installs one.
+	withPriorities.AddWithOpts(priorityqueue.AddOpts{After: after, Priority: &priority}, all...)
+}
 
 // Coalesce delays the requests of an event handler, so that one reconcile handles many events. Use it where many objects enqueue one
 // object that aggregates them. With thousands of objects, that reconcile is slow and events are constant, so it would occupy a full CPU

@@ -6,7 +6,6 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -34,11 +33,6 @@ func isUnreachable(o client.Object) bool {
 // Disconnected returns the handler for objects whose connection has just broken, and whose status does not show that yet.
 func Disconnected() handler.EventHandler {
 	return handler.Funcs{GenericFunc: func(_ context.Context, e event.GenericEvent, q requests) {
-		r := reconcile.Request{NamespacedName: client.ObjectKeyFromObject(e.Object)}
-		if pq, ok := q.(priorityqueue.PriorityQueue[reconcile.Request]); ok {
-			pq.AddWithOpts(priorityqueue.AddOpts{Priority: new(BulkPriority)}, r)
-			return
-		}
-		q.Add(r)
+		Enqueue(q, BulkPriority, 0, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(e.Object)})
 	}}
 }

@@ -64,10 +64,7 @@ func (w conflictWriter) Update(ctx context.Context, o client.Object, opts ...cli
 // isUnchanged reports whether o equals the cached object in every field. It returns false if the cache is stale or the read fails,
 // because an extra write is harmless.
 func (w conflictWriter) isUnchanged(ctx context.Context, o client.Object) bool {
-	last, ok := o.DeepCopyObject().(client.Object)
-	if !ok {
-		return false
-	}
+	last, _ := o.DeepCopyObject().(client.Object)
 	err := w.client.Get(ctx, client.ObjectKeyFromObject(o), last)
 	return err == nil && equality.Semantic.DeepEqual(last, o)
 }

@@ -35,10 +35,7 @@ func (f staleFilter) WithAnnotations(keysAndValues ...string) event.Recorder {
 
 // isStale returns false if the read fails, because a needless warning is better than a lost one.
 func (f staleFilter) isStale(obj runtime.Object) bool {
-	current, ok := obj.DeepCopyObject().(client.Object)
-	if !ok {
-		return false
-	}
+	current, _ := obj.DeepCopyObject().(client.Object) // Every managed resource is one.
 	ctx, cancel := context.WithTimeout(context.Background(), staleCheckTimeout)
 	defer cancel()
 	version := current.GetResourceVersion()

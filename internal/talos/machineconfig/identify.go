@@ -22,8 +22,6 @@ func identityOf(all []doctree.Document, main map[string]any) Identity {
 		Role:      doctree.StringAt(main, "machine", "type"),
 		Hostname:  doctree.StringAt(main, "machine", "network", "hostname"),
 	}
-	if h := doctree.StringAt(doctree.Find(all, "HostnameConfig"), "hostname"); h != "" {
-		is.Hostname = h
-	}
+	is.Hostname = cmp.Or(doctree.StringAt(doctree.Find(all, "HostnameConfig"), "hostname"), is.Hostname)
 	return is
 }

@@ -1,6 +1,7 @@
 package machineconfig
 
 import (
+	"cmp"
 	"fmt"
 )
 
@@ -13,12 +14,7 @@ type InstallDisk struct {
 }
 
 // String returns the device path or the expression.
-func (d InstallDisk) String() string {
-	if d.Path != "" {
-		return d.Path
-	}
-	return d.Match
-}
+func (d InstallDisk) String() string { return cmp.Or(d.Path, d.Match) }
 
 // InstallDisk returns the install disk of a rendered configuration. As in Talos, a selector takes precedence over a device path.
 func (c *Config) InstallDisk() (InstallDisk, error) {

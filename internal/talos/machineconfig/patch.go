@@ -241,8 +241,7 @@ func describePatchError(err error, data []byte) string {
 	if le := (*limitError)(nil); errors.As(err, &le) {
 		return le.Error()
 	}
-	var oe *operationsError
-	if errors.As(err, &oe) {
+	if oe, ok := errors.AsType[*operationsError](err); ok {
 		return describePatchError(oe.error, data) + operationsHint
 	}
 	if _, keys, ok := strings.Cut(err.Error(), unknownKeys); ok {

@@ -112,7 +112,7 @@ func TestUnconfirmedOperationDelaysNoOther(t *testing.T) {
 
 func startRotation(w *world) {
 	rotating(func(*world) {})(w)
-	w.await("the rotation has started", func(w *world) bool { return w.operation("authority").IsRotating() })
+	w.await("the rotation has started", func(w *world) bool { return isRotating(w.operation("authority")) })
 }
 
 func powerOnAndRetry(w *world, told string) {
@@ -175,7 +175,13 @@ var confirmStories = []story{
 	{
 		name: "SecondRotation", told: saidBy("again"),
 		begin: func(w *world) { startRotation(w); w.turn(); w.rotates("again", "Talos") },
-		ends:  func(w *world) bool { return w.operation("again").IsRotating() },
+		ends:  func(w *world) bool { return isRotating(w.operation("again")) },
 		ways:  []follow{{words: "Resumes automatically when that rotation finishes"}},
 	},
+}
+
+// isRotating reports whether an operation has started a CA rotation and has not finished.
+func isRotating(o *v1alpha1.TalosOperation) bool {
+	r, err := o.OperationRecord()
+	return err == nil && r.Replaces != "" && r.Phase == ""
 }

@@ -12,9 +12,7 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/workqueue"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller/priorityqueue"
 	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
@@ -35,26 +33,13 @@ func (f finder) enqueueCluster(ctx context.Context, cluster client.Object, q que
 	for _, r := range planes {
 		q.Add(r)
 	}
-	if pq, ok := q.(priorityqueue.PriorityQueue[reconcile.Request]); ok {
-		// At the priority of their pending polls, the workers would keep the order of those polls.
-		pq.AddWithOpts(priorityqueue.AddOpts{After: workersAfter, Priority: ptr.To(ratelimit.BulkPriority)}, workers...)
-		return
-	}
-	for _, r := range workers {
-		q.AddAfter(r, workersAfter)
-	}
+	// At the priority of their pending polls, the workers would keep the order of those polls.
+	ratelimit.Enqueue(q, ratelimit.BulkPriority, workersAfter, workers...)
 }
 
 // pollControlPlanes enqueues the control planes of a cluster with the priority of a poll.
 func (f finder) pollControlPlanes(ctx context.Context, cluster types.NamespacedName, q queue) {
-	planes := requests(f.find(ctx, cluster, controlPlane))
-	if pq, ok := q.(priorityqueue.PriorityQueue[reconcile.Request]); ok {
-		pq.AddWithOpts(priorityqueue.AddOpts{Priority: ptr.To(handler.LowPriority)}, planes...)
-		return
-	}
-	for _, r := range planes {
-		q.Add(r)
-	}
+	ratelimit.Enqueue(q, handler.LowPriority, 0, requests(f.find(ctx, cluster, controlPlane))...)
 }
 
 // clusterHandler enqueues the machines of a TalosCluster that has changed.
@@ -175,7 +160,6 @@ func rolloutProgressed() predicate.Predicate {
 	return predicate.Funcs{
 		CreateFunc:  func(event.CreateEvent) bool { return false },
 		GenericFunc: func(event.GenericEvent) bool { return false },
-		DeleteFunc:  func(event.DeleteEvent) bool { return true },
 		UpdateFunc: func(e event.UpdateEvent) bool {
 			before, known := e.ObjectOld.(*v1alpha1.TalosMachine)
 			after, ok := e.ObjectNew.(*v1alpha1.TalosMachine)
@@ -195,7 +179,6 @@ func lockReleased() predicate.Predicate {
 	return predicate.Funcs{
 		CreateFunc:  func(event.CreateEvent) bool { return false },
 		GenericFunc: func(event.GenericEvent) bool { return false },
-		DeleteFunc:  func(event.DeleteEvent) bool { return true },
 		UpdateFunc:  func(e event.UpdateEvent) bool { return isHeld(e.ObjectOld) && !isHeld(e.ObjectNew) },
 	}
 }

@@ -15,7 +15,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/client-go/util/workqueue"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	clientfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -73,7 +72,7 @@ func (i fakeIndexer) IndexField(_ context.Context, o client.Object, field string
 
 // wakes tells whom an event wakes: a create if there was nothing before, a delete if there is nothing after, else an update.
 func wakes(h handler.EventHandler, p predicate.Predicate, before, after client.Object) []string {
-	q := workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[reconcile.Request]())
+	q := priorityqueue.New[reconcile.Request]("")
 	defer q.ShutDown()
 	ctx := context.Background()
 	switch {
