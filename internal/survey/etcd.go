@@ -40,19 +40,22 @@ func viewOf(m facts.Machine, s machineResponse) (facts.View, bool) {
 	return v, true
 }
 
-func isHealthy(s talos.EtcdStatus) bool { return s.Leader != 0 && !slices.ContainsFunc(s.Errors, isFailure) }
+func isHealthy(s talos.EtcdStatus) bool {
+	return s.Leader != 0 && !slices.ContainsFunc(s.Errors, isFailure)
+}
 
-// isEtcdDown reports whether a control plane node has responded, but no etcd member is healthy.
-func isEtcdDown(seen []machineResponse) bool {
-	responded := false
+// isEtcdEmpty reports whether a control plane node waits without etcd data while no member is healthy, as before a bootstrap and during a
+// restore. Unlike a member that fails or restarts, that state does not end by itself.
+func isEtcdEmpty(seen []machineResponse) bool {
+	isEmpty := false
 	for _, s := range seen {
 		if status, ok := s.status.Get(); ok && isHealthy(status) {
 			return false
 		}
 		live, _ := s.live.Get()
-		responded = responded || live.EtcdService.IsKnown()
+		isEmpty = isEmpty || facts.Is(live.EtcdData, false)
 	}
-	return responded
+	return isEmpty
 }
 
 // isFailure reports whether a member's error is a failure and not an alarm. Every member lists the alarms of all members among its

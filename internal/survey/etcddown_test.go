@@ -123,9 +123,15 @@ func TestStoppedEtcdIsNotQueried(t *testing.T) {
 	}
 }
 
-// Without etcd, an API server holds each request. Every step of a restore would wait ten seconds for Nodes that it does not need.
+// Without etcd, an API server holds each request. Every step of a restore would wait ten seconds for Nodes that it does not need. A member
+// that only restarts must not shorten the wait, because the only control plane is rebooted without a drain if its Node is unknown.
 func TestNodesAreNotAwaitedWithoutEtcd(t *testing.T) {
-	for running, isKnown := range map[int]bool{0: false, 1: true} {
+	for name, tc := range map[string]struct {
+		running          int
+		hasData, isKnown bool
+	}{
+		"Wiped": {}, "Joining": {running: 1, isKnown: true}, "Restarting": {hasData: true, isKnown: true},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			kube, respond := kubefake.NewClientset(), make(chan struct{})
 			kube.PrependReactor("list", "nodes", func(kubetesting.Action) (bool, runtime.Object, error) {
@@ -133,8 +139,8 @@ func TestNodesAreNotAwaitedWithoutEtcd(t *testing.T) {
 				return false, nil, nil
 			})
 			a := &fakeAccess{configured: threeMembers(), kube: kube}
-			for _, name := range []string{"cp-1", "cp-2", "cp-3"}[running:] {
-				a.configured["addr-"+name].Service.State = statePreparing
+			for _, address := range []string{"addr-cp-1", "addr-cp-2", "addr-cp-3"}[tc.running:] {
+				a.configured[address].Service.State, a.configured[address].Data = statePreparing, tc.hasData
 			}
 			s, _ := surveyor(t, a, controlPlanes()...)
 			time.AfterFunc(nodeBudget/2, func() { close(respond) })
@@ -143,8 +149,8 @@ func TestNodesAreNotAwaitedWithoutEtcd(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := f.Machines[0].Node; got.IsKnown() != isKnown {
-				t.Errorf("with %d healthy members, the Node is known: %t (%s)", running, got.IsKnown(), got.Why())
+			if got := f.Machines[0].Node; got.IsKnown() != tc.isKnown {
+				t.Errorf("%s: the Node is known: %t (%s)", name, got.IsKnown(), got.Why())
 			}
 		})
 	}

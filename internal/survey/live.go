@@ -42,7 +42,7 @@ func queryCluster(
 	read := make(chan nodeReader, 1)
 	go func() { read <- readNodes(ctx, a, c, from) }()
 	seen := queryMachines(ctx, a, machines, source)
-	if !isEtcdDown(seen) {
+	if !isEtcdEmpty(seen) {
 		return seen, <-read
 	}
 	wait, stop := context.WithTimeout(ctx, nodeBudgetWithoutEtcd)
@@ -51,7 +51,7 @@ func queryCluster(
 	case nodes := <-read:
 		return seen, nodes
 	case <-wait.Done():
-		return seen, nodeReader{why: "cannot list the Nodes of the cluster: etcd has no healthy member"}
+		return seen, nodeReader{why: "cannot list the Nodes of the cluster: no response, and no etcd member is known to be healthy"}
 	}
 }
 

@@ -119,7 +119,7 @@ func listStorage(ctx context.Context, kube kubernetes.Interface) (s storage, err
 		}, true
 	})
 	if err != nil {
-		return s, fmt.Errorf("cannot list the Nodes: %w", err)
+		return s, fmt.Errorf("their Nodes are unknown: %w", err)
 	}
 	return s, nil
 }

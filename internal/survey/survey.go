@@ -95,7 +95,7 @@ const (
 	// nodeBudget limits the duration of queries to the Kubernetes API of the cluster.
 	nodeBudget = 10 * time.Second
 
-	// nodeBudgetWithoutEtcd is the time that remains for those queries once etcd is known to be down. An API server then holds each request.
+	// nodeBudgetWithoutEtcd limits the wait for Nodes once etcd is known to be empty, because an API server then holds each request.
 	nodeBudgetWithoutEtcd = 500 * time.Millisecond
 )
 
