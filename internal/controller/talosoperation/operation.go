@@ -40,6 +40,7 @@ type reconciler struct {
 	events   event.Recorder
 	open     wiring.Opener
 	wait     time.Duration
+	hints    *requeue.Hints
 	migrator migrate.Migrator
 	// snapshots opens the snapshot store of a cluster, and background runs the snapshot transfers.
 	snapshots  wiring.StoreOpener
@@ -67,11 +68,8 @@ type reconcileState struct {
 // Reconcile advances an operation by one step.
 func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
 	op := &v1alpha1.TalosOperation{}
-	if err := r.reader.Get(ctx, req.NamespacedName, op); kerrors.IsNotFound(err) {
-		r.background.CancelOperation(req.Namespace, req.Name)
-		return reconcile.Result{}, nil
-	} else if err != nil {
-		return reconcile.Result{}, err
+	if err := r.reader.Get(ctx, req.NamespacedName, op); err != nil {
+		return reconcile.Result{}, client.IgnoreNotFound(err)
 	}
 	record, err := op.OperationRecord()
 	if err != nil {
@@ -97,8 +95,9 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	if kerrors.IsConflict(err) {
 		return reconcile.Result{RequeueAfter: min(requeue.Soon, r.wait)}, nil
 	}
-	if after.RequeueAfter == r.wait && op.Status.Phase != v1alpha1.OperationPaused { // No event reports the end of a transfer or a boot.
-		after.RequeueAfter = requeue.Delay(r.clock.Since(lastProgress(op)), r.wait)
+	// No event reports the end of a transfer or a boot.
+	if after.RequeueAfter == r.wait && op.Status.Phase != v1alpha1.OperationPaused && op.Status.BlockedDrain == nil {
+		after.RequeueAfter = r.hints.Delay(r.clock.Since(lastProgress(op)))
 	}
 	return after, errors.Join(err, p.updateStatus(ctx, before))
 }

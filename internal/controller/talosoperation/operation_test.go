@@ -206,7 +206,7 @@ func (w *world) start() {
 	locks := disruption.NewLocker(clusterlock.New(w.mgmt, w.mgmt, w.clock), w.mgmt)
 	w.reconciler = &reconciler{
 		kube: w.mgmt, reader: w.mgmt, survey: s, cache: s.Cache(), clock: w.clock, events: event.NewNopRecorder(), wait: requeue.Interval,
-		locks: locks, runner: disruption.NewRunner(locks, s, s.Cache(), act.New(w.mgmt, w.clock, background)),
+		hints: requeue.NewHints(0), locks: locks, runner: disruption.NewRunner(locks, s, s.Cache(), act.New(w.mgmt, w.clock, background)),
 		background: background, snapshots: func(context.Context, *v1alpha1.TalosCluster) (*snapshotstore.Repository, error) {
 			return w.kept, w.shut
 		},

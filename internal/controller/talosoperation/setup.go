@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -33,10 +34,11 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		return fmt.Errorf("cannot add a runnable of the %s controller: %w", v1alpha1.TalosOperationKind, err)
 	}
 	o.Shard.OnRelease(func(of client.Object) bool { return engine.Background.Leave(string(of.GetUID())) })
+	hints := requeue.NewHints(o.Wait)
 	r := &reconciler{
 		kube: mgr.GetClient(), reader: mgr.GetAPIReader(), survey: d.Survey, cache: d.Survey.Cache(), locks: d.Locks, open: d.Open,
 		snapshots: d.Snapshots, runner: engine.Runner, background: engine.Background,
-		clock: o.Clock, wait: requeue.NewHints(o.Wait).Interval(), events: wiring.NewRecorder(mgr, o, name),
+		clock: o.Clock, wait: hints.Interval(), hints: hints, events: wiring.NewRecorder(mgr, o, name),
 		migrator: wiring.NewMigrator(mgr.GetClient(), mgr.GetAPIReader(), o.Clock, requeue.NewHints(o.Wait)),
 	}
 	err = ctrl.NewControllerManagedBy(mgr).
@@ -65,11 +67,22 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 			handler.EnqueueRequestsFromMapFunc(r.unfinishedOperations),
 			builder.WithPredicates(resource.DesiredStateChanged()),
 		).
-		Complete(o.Shard.Wrap(mgr.GetClient(), &v1alpha1.TalosOperation{}, r))
+		Complete(r.inShard(o.Shard))
 	if err != nil {
 		return fmt.Errorf("cannot set up the %s controller: %w", v1alpha1.TalosOperationKind, err)
 	}
 	return d.States.WatchOperations(mgr, o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosCluster{}, o.ForControllerRuntime()))
+}
+
+// inShard returns the reconciler for the operations of a shard. A deleted operation is in no shard, so every replica cancels its transfers.
+func (r *reconciler) inShard(s shard.Shard) reconcile.Reconciler {
+	own := s.Wrap(r.kube, &v1alpha1.TalosOperation{}, r)
+	return reconcile.Func(func(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
+		if kerrors.IsNotFound(r.kube.Get(ctx, req.NamespacedName, &v1alpha1.TalosOperation{})) {
+			r.background.CancelOperation(req.Namespace, req.Name)
+		}
+		return own.Reconcile(ctx, req)
+	})
 }
 
 // unfinishedOperations maps a TalosCluster or a TalosMachine to the unfinished operations of that cluster, which may be waiting for the

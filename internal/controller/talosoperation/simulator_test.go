@@ -33,6 +33,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/disruption"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
 	"github.com/maesh/provider-ichor/internal/migrate"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/survey"
@@ -140,6 +141,7 @@ func newSimulation(t *testing.T) *simulation {
 		clock:      now,
 		events:     event.NewNopRecorder(),
 		wait:       time.Second,
+		hints:      requeue.NewHints(time.Second),
 		locks:      locks,
 		runner:     disruption.NewRunner(locks, surveyor, surveyor.Cache(), act.New(mgmt, now, background)),
 		background: background,

@@ -17,8 +17,11 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/kube/requeue"
+	"github.com/maesh/provider-ichor/internal/kube/shard"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/test/kit"
+	"github.com/maesh/provider-ichor/internal/test/lab"
 )
 
 func snapshots(keep int) v1alpha1.TalosOperationSpec {
@@ -57,14 +60,52 @@ func TestSnapshot(t *testing.T) {
 	}
 }
 
-func TestNewOperationIsPolledOften(t *testing.T) {
+var weeklyRequest = reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: weekly}}
+
+// Hundreds of clusters can start a snapshot at once, and each poll reads the API server and the store.
+func TestNewOperationIsPolledOftenWithinALimit(t *testing.T) {
 	w := newWorld(t, 3, snapshots(0))
 	for range 3 {
-		res, err := w.Reconcile(t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: weekly}})
+		res, err := w.Reconcile(t.Context(), weeklyRequest)
 		if w.quiet(); err != nil || res.RequeueAfter > 2*time.Second {
 			t.Errorf("got the delay %s and the error %v, want at most 2s", res.RequeueAfter, err)
 		}
 	}
+	delays := make([]time.Duration, 1000)
+	for i := range delays {
+		delays[i] = w.hints.Delay(0)
+	}
+	if !slices.Contains(delays, requeue.Interval) {
+		t.Error("a thousand operations were all polled early")
+	}
+}
+
+// A stalledStore accepts no file until its caller gives up.
+type stalledStore struct {
+	snapshotstore.Store
+
+	reached chan struct{}
+}
+
+func (s stalledStore) Put(ctx context.Context, _ string, _ io.Reader) error {
+	s.reached <- struct{}{}
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func TestDeletionCancelsTheTransferInAShard(t *testing.T) {
+	w, store := newWorld(t, 3, snapshots(0)), stalledStore{snapshotstore.Directory(t.TempDir()), make(chan struct{}, 1)}
+	w.kept = snapshotstore.NewRepository(store, "prod", snapshotstore.Keys{})
+	s, err := shard.Parse("!shard")
+	w.must(err)
+	reconcileOnce := func() { _, err := w.inShard(s).Reconcile(t.Context(), weeklyRequest); w.must(err) }
+	w.must(lab.Poll(t.Context(), "the transfer starts", time.Minute, time.Millisecond, lab.Holds(func() bool {
+		reconcileOnce()
+		return len(store.reached) > 0
+	})))
+	w.must(w.mgmt.Delete(t.Context(), w.operation()))
+	reconcileOnce()
+	w.quiet()
 }
 
 // TestSnapshotWithoutStore: without a place for it nothing is kept, and the operation says where to name one. It goes on by itself then.

@@ -35,7 +35,7 @@ func (f staleFilter) WithAnnotations(keysAndValues ...string) event.Recorder {
 
 // isStale returns false if the read fails, because a needless warning is better than a lost one.
 func (f staleFilter) isStale(obj runtime.Object) bool {
-	current, _ := obj.DeepCopyObject().(client.Object) // Every managed resource is one.
+	current, _ := obj.DeepCopyObject().(client.Object) // Every managed resource is a client.Object.
 	ctx, cancel := context.WithTimeout(context.Background(), staleCheckTimeout)
 	defer cancel()
 	version := current.GetResourceVersion()

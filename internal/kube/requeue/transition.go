@@ -23,24 +23,27 @@ const (
 // IsRecent reports whether a transition of this age is still polled more often than the interval.
 func IsRecent(age time.Duration) bool { return age > -maxSkew && age < latePeriod }
 
-// Delay returns the requeue delay of a transition with the given age. It is at most the interval.
-func Delay(age, interval time.Duration) time.Duration {
-	switch {
-	case !IsRecent(age):
-		return interval
-	case age < earlyPeriod:
-		return min(earlyDelay, interval)
+// Delay returns the requeue delay of a transition with the given age. It is the interval if too many objects are in transition.
+func (h *Hints) Delay(age time.Duration) time.Duration {
+	if !IsRecent(age) || !h.transitions.Allow() {
+		return h.interval
 	}
-	return min(lateDelay, interval)
+	return min(delayAt(age), h.interval)
+}
+
+func delayAt(age time.Duration) time.Duration {
+	if age < earlyPeriod {
+		return earlyDelay
+	}
+	return lateDelay
 }
 
 // Shorten requests an earlier requeue of an object whose transition has the given age. It never extends a hint, and has no effect if the
 // transition is not recent or too many objects are in transition.
 func (h *Hints) Shorten(nn types.NamespacedName, age time.Duration) {
-	after := Delay(age, h.interval)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if hint, ok := h.delays[nn]; IsRecent(age) && (!ok || after < hint) && h.transitions.Allow() {
-		h.delays[nn] = after
+	if hint, ok := h.delays[nn]; IsRecent(age) && (!ok || delayAt(age) < hint) && h.transitions.Allow() {
+		h.delays[nn] = min(delayAt(age), h.interval)
 	}
 }

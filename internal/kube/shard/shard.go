@@ -56,10 +56,8 @@ func (s Shard) Wrap(kube client.Client, kind client.Object, next reconcile.Recon
 	}
 	return reconcile.Func(func(ctx context.Context, r reconcile.Request) (reconcile.Result, error) {
 		o, _ := kind.DeepCopyObject().(client.Object)
-		if err := kube.Get(ctx, r.NamespacedName, o); kerrors.IsNotFound(err) {
-			return next.Reconcile(ctx, r) // It ends the work that this replica still does for the deleted object.
-		} else if err != nil {
-			return reconcile.Result{}, err
+		if err := kube.Get(ctx, r.NamespacedName, o); err != nil {
+			return reconcile.Result{}, client.IgnoreNotFound(err)
 		}
 		// Register the reconcile before checking ownership. Either a concurrent release sees this reconcile, or this reconcile sees the drain
 		// label.

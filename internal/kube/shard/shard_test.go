@@ -86,9 +86,6 @@ func TestWrap(t *testing.T) {
 	if diff := cmp.Diff([]string{"west", "west-1", "left-2"}, rest); diff != "" {
 		t.Errorf("-want +got:\n%s", diff)
 	}
-	if s, _ := Parse(label + "=a"); len(seen(t, s, kube, []client.Object{operation("deleted", "east")})) != 1 {
-		t.Error("the reconciler was not called for a deleted operation, so it cannot cancel its snapshot")
-	}
 	for selector, want := range map[string]int{label + "=a": 2, "!" + label: 2, "": 4} {
 		s, err := Parse(selector)
 		if err != nil {
