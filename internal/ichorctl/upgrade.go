@@ -119,7 +119,8 @@ func upgradeSteps(of *v1alpha1.TalosCluster, requested v1alpha1.ClusterVersions)
 	if requested.Talos != "" || slices.ContainsFunc(running.Talos, func(v string) bool { return v != to.Talos }) {
 		steps = []string{"install", "drain", "reboot", "verify health"}
 	}
-	if steps == nil || requested.Kubernetes != "" || slices.ContainsFunc(running.Kubernetes, func(v string) bool { return v != to.Kubernetes }) {
+	isBehind := slices.ContainsFunc(running.Kubernetes, func(v string) bool { return v != to.Kubernetes })
+	if steps == nil || requested.Kubernetes != "" || isBehind {
 		steps = append(steps, "API servers, one control plane node at a time", "kubelets")
 	}
 	if steps = append(steps, "finally CoreDNS and kube-proxy"); of.Spec.ForProvider.Rollout.SyncUserManifests {

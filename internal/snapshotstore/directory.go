@@ -48,7 +48,13 @@ func (d Directory) Put(_ context.Context, name string, from io.Reader) error {
 
 // Get opens a file.
 func (d Directory) Get(_ context.Context, name string) (io.ReadCloser, error) {
-	return os.OpenInRoot(string(d), name)
+	var f *os.File
+	err := d.withRoot(func(root *os.Root) error {
+		var err error
+		f, err = root.Open(name)
+		return err
+	})
+	return f, err
 }
 
 // Size returns the size of a file.

@@ -1,14 +1,14 @@
 package talos
 
 import (
-	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
-	"google.golang.org/grpc"
-
 	"context"
 	"errors"
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
+	"google.golang.org/grpc"
 )
 
 // A Client calls the Talos API of one machine at its address. It does not own a connection, so it does not need to be closed and is cheap

@@ -38,7 +38,7 @@ func NewFunction(log logging.Logger, clk clock.PassiveClock) *Function {
 const activeTTL = 6 * time.Second
 
 // stepTTL replaces activeTTL while VMs are added or removed, because each of these changes takes several reconciles. It also applies
-// while the circuit breaker is open, to a topology with VMs or with at most smallTopology machines. A larger one takes seconds to apply.
+// while the circuit breaker is open, to a topology with VMs or with at most smallTopology machines. A larger topology applies slowly.
 const stepTTL, smallTopology = 2 * time.Second, 50
 
 // RunFunction composes one topology. It reports unreadable input as a fatal result, which makes Crossplane change nothing. It never

@@ -1,8 +1,6 @@
 package taloscluster
 
 import (
-	certutil "k8s.io/client-go/util/cert"
-
 	"bytes"
 	"cmp"
 	"context"
@@ -20,6 +18,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+	certutil "k8s.io/client-go/util/cert"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 

@@ -52,7 +52,7 @@ func (e *external) pollRemoval(mg *v1alpha1.TalosMachine) {
 }
 
 // pollChange shortens the requeue delay of a change that has recently reached its current step. No event reports that an API server has
-// started or that a safety wait has ended. The release of the lock is an event, and a blocked drain has its own pace.
+// started or that a safety wait has ended. The release of the lock is an event, and a blocked drain has its own interval.
 func (e *external) pollChange(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	i := slices.IndexFunc(e.before, func(c xpv2.Condition) bool {
 		return c.Type == v1alpha1.TypeConfigApplied && c.Status == corev1.ConditionFalse

@@ -27,8 +27,8 @@ type comparison struct {
 // comparisons lets machines share one comparison if they differ only in a hostname and an address that have no effect on it.
 type comparisons map[[2]machineconfig.Digest]comparison
 
-// of returns the comparison of two versions of a machine. It fails if the new one cannot be rendered.
-func (all comparisons) of(from, to source) (c comparison, err error) {
+// compare returns the comparison of two versions of a machine. It fails if the new one cannot be rendered.
+func (all comparisons) compare(from, to source) (c comparison, err error) {
 	was, wasAnonymous := from.anonymousDigest()
 	is, isAnonymous := to.anonymousDigest()
 	key, canShare := [2]machineconfig.Digest{was, is}, wasAnonymous && isAnonymous && slices.Equal(from.identity(), to.identity())
@@ -75,7 +75,7 @@ func (all comparisons) compareMachine(from, to source) (Change, error) {
 	from, to = from.withoutUnreadOf(to), to.withoutUnreadOf(from)
 	change := Change{Effect: MayReboot}
 	change.Unread, change.Unavailable = describeUnread(from, to)
-	compared, err := all.of(from, to)
+	compared, err := all.compare(from, to)
 	if errors.Is(err, errUnread) && len(change.Unread)+len(change.Unavailable) == 0 {
 		change.Diff = "# The configuration is invalid with placeholders for secretVars, so it was not compared"
 	}

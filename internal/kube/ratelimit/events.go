@@ -19,7 +19,7 @@ type requests = workqueue.TypedRateLimitingInterface[reconcile.Request]
 
 // Enqueue adds requests with a priority and a delay to the queue of a controller.
 func Enqueue(q requests, priority int, after time.Duration, all ...reconcile.Request) {
-	withPriorities, _ := q.(priorityqueue.PriorityQueue[reconcile.Request]) // Limiter.Options installs one.
+	withPriorities, _ := q.(priorityqueue.PriorityQueue[reconcile.Request]) // controller-runtime always passes a priority queue.
 	withPriorities.AddWithOpts(priorityqueue.AddOpts{After: after, Priority: &priority}, all...)
 }
 

@@ -89,7 +89,7 @@ func (in *Input) Digest() (Digest, error) {
 type DiskSelector struct {
 	// Size is a condition such as ">= 100GB".
 	Size string
-	// Type is ssd, hdd, nvme or sd. The others may contain the wildcard `*`.
+	// Type is ssd, hdd, nvme or sd. Model, Serial, WWID and BusPath may contain the wildcard `*`.
 	Model, Serial, WWID, Type, BusPath string
 }
 
