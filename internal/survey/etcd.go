@@ -45,7 +45,7 @@ func isHealthy(s talos.EtcdStatus) bool {
 }
 
 // isEtcdEmpty reports whether a control plane node waits without etcd data while no member is healthy, as before a bootstrap and during a
-// restore. Unlike a member that fails or restarts, that state does not end by itself.
+// restore. Unlike a member that fails or restarts, that state is not transient.
 func isEtcdEmpty(seen []machineResponse) bool {
 	isEmpty := false
 	for _, s := range seen {
