@@ -150,12 +150,12 @@ func NewDependencies(mgr ctrl.Manager, o Options, c *connect.Connector, s *surve
 
 // newLocks returns the cluster locks. Each Lease is labeled for the watch, and a deleted object cannot hold a lock indefinitely.
 func newLocks(c client.Client, uncached client.Reader, clk clock.WithTicker) *clusterlock.Locks {
-	return clusterlock.New(c, uncached, clk, clusterlock.WithLabels(leaseLabels), clusterlock.WithHolderGone(holderGone(uncached)))
-}
-
-// leaseLabels returns the labels that select a cluster's Lease for the watch.
-func leaseLabels(lease types.NamespacedName) map[string]string {
-	return map[string]string{v1alpha1.LabelCluster: clusterlock.ClusterName(lease.Name)}
+	l := clusterlock.New(c, uncached, clk)
+	l.HolderGone = holderGone(uncached)
+	l.Labels = func(lease types.NamespacedName) map[string]string {
+		return map[string]string{v1alpha1.LabelCluster: clusterlock.ClusterName(lease.Name)}
+	}
+	return l
 }
 
 // holderGone returns a function that reports whether the object of a lock holder was deleted, or re-created with another UID. Holders of

@@ -323,7 +323,9 @@ func (b *bench) newProcess() process {
 	p.survey = survey.NewWith(b.mgmt, &awaited{Unindexed: kit.Unindexed{Reader: cached}, server: b.mgmt}, b.Access(), b.clock)
 	p.survey.Maintenance = b.Access().Maintenance
 	hints := requeue.NewHints(0)
-	locks := disruption.NewLocker(clusterlock.New(cached, b.mgmt, b.clock, clusterlock.WithHolderGone(b.holderGone)), b.mgmt)
+	leases := clusterlock.New(cached, b.mgmt, b.clock)
+	leases.HolderGone = b.holderGone
+	locks := disruption.NewLocker(leases, b.mgmt)
 	actor := act.New(cached, b.clock, p.background)
 	p.conn = &connector{
 		parts: parts{

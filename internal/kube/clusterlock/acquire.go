@@ -106,10 +106,10 @@ func (l *Locks) take(
 // after its object is deleted.
 func (l *Locks) markGoneHolders(ctx context.Context, key types.NamespacedName, s State, h Holder) error {
 	for i, o := range s.Holders {
-		if l.gone == nil || !o.Expired || !o.Irreversible || o.Holder.Is(h) {
+		if l.HolderGone == nil || !o.Expired || !o.Irreversible || o.Holder.Is(h) {
 			continue
 		}
-		gone, err := l.gone(ctx, key.Namespace, o.Holder)
+		gone, err := l.HolderGone(ctx, key.Namespace, o.Holder)
 		if err != nil {
 			return fmt.Errorf("cannot check whether %s %q, which holds lock %q, still exists: %w", o.Holder.Kind, o.Holder.Name, key.Name, err)
 		}

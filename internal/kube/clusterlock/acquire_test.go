@@ -25,9 +25,8 @@ func TestNames(t *testing.T) {
 
 func TestAcquireRecordsHolder(t *testing.T) {
 	a, clk := newAPI(), fakeClock()
-	l := a.process(clk, WithLabels(func(k types.NamespacedName) map[string]string {
-		return map[string]string{"cluster": ClusterName(k.Name)}
-	}))
+	l := a.process(clk)
+	l.Labels = func(k types.NamespacedName) map[string]string { return map[string]string{"cluster": ClusterName(k.Name)} }
 	held := acquire(t, l, alice)
 	if held.Holder() != alice {
 		t.Errorf("holder %v", held.Holder())
@@ -64,8 +63,9 @@ func TestAcquirePreservesForeignLeaseMetadata(t *testing.T) {
 			},
 		},
 	)
-	acquire(t, a.process(fakeClock(), WithLabels(func(types.NamespacedName) map[string]string { return map[string]string{"ours": "z"} })),
-		alice)
+	locks := a.process(fakeClock())
+	locks.Labels = func(types.NamespacedName) map[string]string { return map[string]string{"ours": "z"} }
+	acquire(t, locks, alice)
 	l := a.lease(t)
 	if l.Labels["theirs"] != "x" || l.Labels["ours"] != "z" || l.Annotations["theirs"] != "y" {
 		t.Errorf("labels %v, annotations %v", l.Labels, l.Annotations)
@@ -164,16 +164,16 @@ func TestRenewalRestartsExpiryTimer(t *testing.T) {
 func TestExpiredIrreversibleLock(t *testing.T) {
 	for _, tc := range []struct {
 		reason string
-		opts   []Option
+		opts   []option
 		edit   func(*coordinationv1.Lease)
 		want   string
 	}{
 		{"the holder cannot be checked", nil, nil, `the lock is held for the removal of Machine "a" since 2026-05-04T03:02:01Z; that is past the point of no return and must finish first`},
-		{"the holder is there", []Option{gone(false, nil)}, nil, "must finish first"},
-		{"the holder check fails", []Option{gone(false, errors.New("no answer"))}, nil, `cannot check whether Machine "a", which holds lock "one-disruption", still exists: no answer`},
-		{"nobody can tell, whatever it says", []Option{gone(true, errors.New("no answer"))}, nil, "no answer"},
-		{"a mark that makes no sense", []Option{gone(false, nil)}, func(l *coordinationv1.Lease) { l.Annotations[annotationIrreversible] = "maybe" }, "must finish"},
-		{"the holder is gone", []Option{gone(true, nil)}, nil, ""},
+		{"the holder is there", []option{gone(false, nil)}, nil, "must finish first"},
+		{"the holder check fails", []option{gone(false, errors.New("no answer"))}, nil, `cannot check whether Machine "a", which holds lock "one-disruption", still exists: no answer`},
+		{"nobody can tell, whatever it says", []option{gone(true, errors.New("no answer"))}, nil, "no answer"},
+		{"a mark that makes no sense", []option{gone(false, nil)}, func(l *coordinationv1.Lease) { l.Annotations[annotationIrreversible] = "maybe" }, "must finish"},
+		{"the holder is gone", []option{gone(true, nil)}, nil, ""},
 	} {
 		t.Run(tc.reason, func(t *testing.T) {
 			a, clk := newAPI(), fakeClock()

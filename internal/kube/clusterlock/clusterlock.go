@@ -111,11 +111,15 @@ func (i *Info) Full(limit int) *HeldError {
 
 // Locks manages the cluster locks in one API server. It is safe for concurrent use.
 type Locks struct {
+	// HolderGone reports whether the object of a holder was deleted. It is called before taking over an expired lock whose holder is past
+	// the point of no return. If it is nil, such a lock is never taken over.
+	HolderGone func(ctx context.Context, namespace string, h Holder) (bool, error)
+	// Labels returns the labels for a Lease. It may be nil. Both fields must be set before the first use.
+	Labels func(lease types.NamespacedName) map[string]string
+
 	client client.Client
 	reader client.Reader
 	clock  clock.WithTicker
-	gone   func(ctx context.Context, namespace string, h Holder) (bool, error)
-	labels func(key types.NamespacedName) map[string]string
 
 	mu       sync.Mutex
 	sessions map[sessionKey]*session
@@ -132,23 +136,9 @@ type sessionKey struct {
 	part types.UID
 }
 
-// An Option configures Locks.
-type Option func(*Locks)
-
-// WithHolderGone sets the function that reports whether the object of a holder was deleted. It is called before taking over an expired
-// lock whose holder is past the point of no return. Without this option, such a lock is never taken over.
-func WithHolderGone(gone func(ctx context.Context, namespace string, h Holder) (bool, error)) Option {
-	return func(l *Locks) { l.gone = gone }
-}
-
-// WithLabels sets the function that returns the labels for the Lease with the given key.
-func WithLabels(labels func(key types.NamespacedName) map[string]string) Option {
-	return func(l *Locks) { l.labels = labels }
-}
-
 // New returns Locks that write Leases with c. The reader must be uncached, because cached reads do not guarantee mutual exclusion.
-func New(c client.Client, uncached client.Reader, clk clock.WithTicker, opts ...Option) *Locks {
-	l := &Locks{
+func New(c client.Client, uncached client.Reader, clk clock.WithTicker) *Locks {
+	return &Locks{
 		client:   c,
 		reader:   uncached,
 		clock:    clk,
@@ -156,10 +146,6 @@ func New(c client.Client, uncached client.Reader, clk clock.WithTicker, opts ...
 		edits:    map[types.NamespacedName]*editQueue{},
 		seen:     map[types.NamespacedName]map[string]time.Time{},
 	}
-	for _, o := range opts {
-		o(l)
-	}
-	return l
 }
 
 // Peek returns the holders of a lock, including expired ones, and its queue. It returns nil if the lock has no holder.

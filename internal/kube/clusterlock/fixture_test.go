@@ -165,7 +165,15 @@ func (a *api) remove(t testing.TB) {
 }
 
 // process returns the locks of one process.
-func (a *api) process(clk clock.WithTicker, opts ...Option) *Locks { return New(a, a, clk, opts...) }
+func (a *api) process(clk clock.WithTicker, opts ...option) *Locks {
+	l := New(a, a, clk)
+	for _, o := range opts {
+		o(l)
+	}
+	return l
+}
+
+type option func(*Locks)
 
 func fakeClock() *testclock.FakeClock {
 	return testclock.NewFakeClock(time.Date(2026, 5, 4, 3, 2, 1, 0, time.UTC))
@@ -180,6 +188,8 @@ func acquire(t testing.TB, l *Locks, h Holder) *Held {
 	return held
 }
 
-func gone(yes bool, err error) Option {
-	return WithHolderGone(func(context.Context, string, Holder) (bool, error) { return yes, err })
+func gone(yes bool, err error) option {
+	return func(l *Locks) {
+		l.HolderGone = func(context.Context, string, Holder) (bool, error) { return yes, err }
+	}
 }

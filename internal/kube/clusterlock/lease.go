@@ -183,8 +183,8 @@ func (l *Locks) write(ctx context.Context, key types.NamespacedName, lease *coor
 		return l.delete(ctx, key, lease)
 	}
 	err := encode(lease, s, l.clock.Now())
-	if l.labels != nil {
-		lease.SetLabels(labels.Merge(lease.GetLabels(), l.labels(key)))
+	if l.Labels != nil {
+		lease.SetLabels(labels.Merge(lease.GetLabels(), l.Labels(key)))
 	}
 	if err == nil && lease.GetResourceVersion() == "" {
 		err = l.client.Create(ctx, lease)

@@ -75,12 +75,9 @@ func realLock(t *testing.T, l lease, gone bool) taking {
 	}
 	var processes [3]*clusterlock.Locks // By session: the dead one, and both replicas.
 	for i := range processes {
-		processes[i] = clusterlock.New(
-			api,
-			api,
-			clock,
-			clusterlock.WithHolderGone(func(context.Context, string, clusterlock.Holder) (bool, error) { return gone, nil }),
-		)
+		l := clusterlock.New(api, api, clock)
+		l.HolderGone = func(context.Context, string, clusterlock.Holder) (bool, error) { return gone, nil }
+		processes[i] = l
 	}
 	must := func(err error) {
 		if err != nil {
