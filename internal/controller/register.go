@@ -126,7 +126,7 @@ func SetupGated(mgr ctrl.Manager, o Options, failed func(error)) error {
 		return fmt.Errorf("cannot watch the CRDs of the provider: %w", err)
 	}
 	connector := connect.New(mgr.GetAPIReader(), o.Pool, o.Clock)
-	surveyor := survey.New(mgr.GetAPIReader(), survey.Index(mgr.GetClient(), mgr.GetFieldIndexer()), connector, o.Clock)
+	surveyor := survey.New(mgr.GetAPIReader(), survey.Index(mgr.GetClient(), mgr.GetCache()), connector, o.Clock)
 	d := NewDependencies(mgr, o, connector, surveyor, wiring.NewOpener(connector, surveyor))
 	for _, g := range groups() {
 		o.Gate.Register(func() {

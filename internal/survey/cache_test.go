@@ -598,10 +598,9 @@ func TestWorkersInCachedState(t *testing.T) {
 func TestWorkersIncludedInLargeClusterFacts(t *testing.T) {
 	given := machineObject("given", worker, func(m *v1alpha1.TalosMachine) { _ = m.SetChangeRecord(v1alpha1.ChangeRecord{Change: "c"}) })
 	twin := machineObject("given", worker, func(m *v1alpha1.TalosMachine) { m.Namespace, m.UID = "elsewhere", "uid-twin" })
-	c := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(append(manyMachines(), given, twin)...).
-		WithIndex(&v1alpha1.TalosMachine{}, claimIndex, keysOf).Build()
+	c := fake.NewClientBuilder().WithScheme(scheme(t)).WithObjects(append(manyMachines(), given, twin)...).Build()
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset()}
-	s := NewWith(c, Index(c, made{}), a, clocktesting.NewFakePassiveClock(start))
+	s := NewWith(c, Index(c, kit.Informers{From: c}), a, clocktesting.NewFakePassiveClock(start))
 	for name, want := range map[string]struct{ machines, twins int }{"w-1": {largeCluster + 4, 0}, "given": {4, 1}} {
 		a.configured["addr-"+name] = &fakeMachine{
 			State: kit.State{UUID: "uuid-" + name, BootID: "b", Version: "v1.13.9", Status: inStage("running")},

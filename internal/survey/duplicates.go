@@ -52,12 +52,12 @@ func byVersion(a, b *v1alpha1.TalosMachine) int {
 }
 
 // foreignClaimants returns the cached TalosMachines of other namespaces that may have one of the claim keys.
-func (s *Surveyor) foreignClaimants(ctx context.Context, namespace string, keys []string) ([]v1alpha1.TalosMachine, error) {
+func (s *Surveyor) foreignClaimants(ctx context.Context, namespace string, keys []string) ([]*v1alpha1.TalosMachine, error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
 	found, err := s.cache.reader.Find(ctx, keys...)
-	return slices.DeleteFunc(found, func(m v1alpha1.TalosMachine) bool { return m.GetNamespace() == namespace }), err
+	return slices.DeleteFunc(found, func(m *v1alpha1.TalosMachine) bool { return m.GetNamespace() == namespace }), err
 }
 
 // addClaimsOfLiveUUIDs adds the claims of other namespaces for the UUIDs that unpinned machines have just reported.
@@ -70,8 +70,8 @@ func (s *Surveyor) addClaimsOfLiveUUIDs(ctx context.Context, o *objects) error {
 	}
 	found, err := s.foreignClaimants(ctx, o.name.Namespace, keys)
 	o.claims = slices.Clip(o.claims) // Other callers share the array.
-	for i := range found {
-		o.claims = append(o.claims, identify.Claim(&found[i]))
+	for _, m := range found {
+		o.claims = append(o.claims, identify.Claim(m))
 	}
 	return err
 }
@@ -110,11 +110,11 @@ func (c *Cache) SharesUUID(ctx context.Context, m *v1alpha1.TalosMachine) (bool,
 }
 
 // namesOfRelated returns the namespaces and names of the other machines whose claims have a relation to the claim of m.
-func namesOfRelated(machines []v1alpha1.TalosMachine, m *v1alpha1.TalosMachine, related func(other, own identity.Claim) bool) []string {
+func namesOfRelated(machines []*v1alpha1.TalosMachine, m *v1alpha1.TalosMachine, related func(other, own identity.Claim) bool) []string {
 	var out []string
 	mine := identify.Claim(m)
-	for i := range machines {
-		if other := identify.Claim(&machines[i]); related(other, mine) {
+	for _, o := range machines {
+		if other := identify.Claim(o); related(other, mine) {
 			out = append(out, other.Namespace+"/"+other.Name)
 		}
 	}

@@ -87,7 +87,7 @@ type catchingUp struct {
 	current CachedReader
 }
 
-func (c catchingUp) Find(ctx context.Context, keys ...string) ([]v1alpha1.TalosMachine, error) {
+func (c catchingUp) Find(ctx context.Context, keys ...string) ([]*v1alpha1.TalosMachine, error) {
 	if time.Now().Before(c.at) {
 		return c.CachedReader.Find(ctx, keys...)
 	}

@@ -14,13 +14,8 @@ import (
 const maxSmallCluster, maxListed = 15, 250
 
 // membersOf returns the machines that belong to a cluster.
-func membersOf(cluster types.NamespacedName, machines []v1alpha1.TalosMachine) (members []*v1alpha1.TalosMachine) {
-	for i := range machines {
-		if m := &machines[i]; clusterOf(m) == cluster {
-			members = append(members, m)
-		}
-	}
-	return members
+func membersOf(cluster types.NamespacedName, machines []*v1alpha1.TalosMachine) []*v1alpha1.TalosMachine {
+	return slices.DeleteFunc(slices.Clone(machines), func(m *v1alpha1.TalosMachine) bool { return clusterOf(m) != cluster })
 }
 
 // Machines returns the cached TalosMachines of a cluster, in any order. They are for status only, and must not be modified.
@@ -33,18 +28,18 @@ func (c *Cache) Machines(ctx context.Context, cluster types.NamespacedName) ([]*
 // be listed. The result must not be modified.
 func SmallCluster(ctx context.Context, r client.Reader, cluster types.NamespacedName) []*v1alpha1.TalosMachine {
 	found, _ := listMachines(ctx, r, client.InNamespace(cluster.Namespace), client.Limit(maxListed))
-	return ifSmall(cluster, found, maxListed)
+	return ifSmall(cluster, found)
 }
 
 // CachedSmallCluster is like SmallCluster, but reads from the cache. Callers must never act on the result.
 func (i *Indexed) CachedSmallCluster(ctx context.Context, cluster types.NamespacedName) []*v1alpha1.TalosMachine {
-	found, _ := i.lookUp(ctx, clusterKey(cluster), client.Limit(maxSmallCluster+1))
-	return ifSmall(cluster, found, maxSmallCluster+1)
+	found, _ := i.Find(ctx, clusterKey(cluster))
+	return ifSmall(cluster, found)
 }
 
-func ifSmall(cluster types.NamespacedName, found []v1alpha1.TalosMachine, limit int) []*v1alpha1.TalosMachine {
+func ifSmall(cluster types.NamespacedName, found []*v1alpha1.TalosMachine) []*v1alpha1.TalosMachine {
 	all := slices.DeleteFunc(membersOf(cluster, found), (*v1alpha1.TalosMachine).IsLeaving)
-	if len(found) >= limit || len(all) > maxSmallCluster {
+	if len(found) >= maxListed || len(all) > maxSmallCluster {
 		return nil
 	}
 	slices.SortFunc(all, byName)

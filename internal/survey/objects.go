@@ -74,7 +74,7 @@ func (s *Surveyor) listObjects(ctx context.Context, name types.NamespacedName) (
 	}
 	members := membersOf(name, local)
 	if s.cache.reader == nil {
-		return o, o.add(members, local)
+		return o, o.add(members, local...)
 	}
 	if err := s.awaitCache(ctx, members); err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func (s *Surveyor) listObjects(ctx context.Context, name types.NamespacedName) (
 	if err != nil {
 		return nil, err
 	}
-	return o, o.add(members, local, foreign)
+	return o, o.add(members, append(local, foreign...)...)
 }
 
 // readObjects reads the objects of a cluster from the informer cache.
@@ -100,7 +100,7 @@ func (c *Cache) readObjects(ctx context.Context, name types.NamespacedName) (*ob
 	if err != nil {
 		return nil, err
 	}
-	return o, o.add(members, claimants)
+	return o, o.add(members, claimants...)
 }
 
 // readCluster reads only the TalosCluster.
@@ -121,7 +121,7 @@ func (s *Surveyor) readCluster(ctx context.Context, r client.Reader, name types.
 func byName(a, b *v1alpha1.TalosMachine) int { return cmp.Compare(a.GetName(), b.GetName()) }
 
 // add adds the TalosMachines of the cluster. Those of other clusters among the claimants may be duplicates.
-func (o *objects) add(members []*v1alpha1.TalosMachine, claimants ...[]v1alpha1.TalosMachine) error {
+func (o *objects) add(members []*v1alpha1.TalosMachine, claimants ...*v1alpha1.TalosMachine) error {
 	o.declared = members
 	slices.SortFunc(o.declared, byName)
 	o.machines, o.claims = make([]facts.Machine, 0, len(members)), make([]identity.Claim, 0, len(members))
@@ -133,11 +133,9 @@ func (o *objects) add(members []*v1alpha1.TalosMachine, claimants ...[]v1alpha1.
 		f.Install = installOf(m, &f, o.takenAt)
 		o.machines, o.claims = append(o.machines, f), append(o.claims, identify.Claim(m))
 	}
-	for _, machines := range claimants {
-		for i := range machines {
-			if m := &machines[i]; clusterOf(m) != o.name {
-				o.claims = append(o.claims, identify.Claim(m))
-			}
+	for _, m := range claimants {
+		if clusterOf(m) != o.name {
+			o.claims = append(o.claims, identify.Claim(m))
 		}
 	}
 	o.markDuplicates(o.claims)

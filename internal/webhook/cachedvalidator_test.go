@@ -14,6 +14,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/test/kit"
 	"github.com/maesh/provider-ichor/internal/validation"
 )
 
@@ -85,7 +86,7 @@ func TestValidationDoesNotWaitForTheCache(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		v := newMachineWebhook(
-			survey.Index(unsynced{}, nowhere{}),
+			indexOf(unsynced{}),
 			server,
 			survey.NewWith(server, nil, nil, clock.RealClock{}),
 			validation.New(nil),
@@ -103,7 +104,7 @@ func TestWorkerDeleteListsNoMachines(t *testing.T) {
 		t.Helper()
 		m.SetManagementPolicies(xpv2.ManagementPolicies{xpv2.ManagementActionAll}) // The API server's default.
 		server := slow{fake.NewClientBuilder().WithScheme(api.Scheme()).WithObjects(newCluster("ns", "prod", 1), m).Build()}
-		v := newMachineWebhook(survey.Index(down{}, nowhere{}), server, survey.NewWith(server, nil, nil, clock.RealClock{}), validation.New(nil))
+		v := newMachineWebhook(indexOf(down{}), server, survey.NewWith(server, nil, nil, clock.RealClock{}), validation.New(nil))
 		_, err := v.ValidateDelete(t.Context(), m)
 		return err
 	}
@@ -128,22 +129,14 @@ func (slow) List(context.Context, client.ObjectList, ...client.ListOption) error
 // newGlance judges by a cache and by an API server, which may be down.
 func newGlance(t *testing.T, cached, now []client.Object, isDown bool) *cachedValidator {
 	t.Helper()
-	cache := &indexer{builder: fake.NewClientBuilder().WithScheme(api.Scheme()).WithObjects(cached...)}
+	cache := fake.NewClientBuilder().WithScheme(api.Scheme()).WithObjects(cached...).Build()
 	server := client.Reader(fake.NewClientBuilder().WithScheme(api.Scheme()).WithObjects(now...).Build())
 	if isDown {
 		server = down{}
 	}
-	return newMachineWebhook(survey.Index(cache, cache), server, survey.NewWith(server, nil, nil, clock.RealClock{}), validation.New(nil))
+	return newMachineWebhook(indexOf(cache), server, survey.NewWith(server, nil, nil, clock.RealClock{}), validation.New(nil))
 }
 
-// An indexer is a cache that is filled once it has its index.
-type indexer struct {
-	client.Reader
-
-	builder *fake.ClientBuilder
-}
-
-func (i *indexer) IndexField(_ context.Context, o client.Object, field string, extract client.IndexerFunc) error {
-	i.Reader = i.builder.WithIndex(o, field, extract).Build()
-	return nil
+func indexOf(cached client.Reader) *survey.Indexed {
+	return survey.Index(cached, kit.Informers{From: cached})
 }

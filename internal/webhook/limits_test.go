@@ -18,7 +18,6 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/validation"
 )
 
@@ -107,7 +106,7 @@ func TestUpdatesOfUnapprovedMachines(t *testing.T) {
 	policy := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
 	policy.Spec.MachinePolicy = &v1alpha1.MachinePolicy{Addresses: []string{"10.0.0.0/8"}}
 	reader := readerOf(t, victim, policy)
-	v := newMachineWebhook(survey.Index(reader, nil), reader, nil, validation.New(nil)).Validator
+	v := newMachineWebhook(indexOf(reader), reader, nil, validation.New(nil)).Validator
 	type change = func(*v1alpha1.TalosMachine)
 	moveTo := func(address string) change {
 		return func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Address = address }

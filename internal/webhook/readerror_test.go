@@ -11,7 +11,6 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/validation"
 )
 
@@ -21,13 +20,6 @@ var errDown = errors.New("the API server is down")
 type down struct{ client.Reader }
 
 func (down) List(context.Context, client.ObjectList, ...client.ListOption) error { return errDown }
-
-// nowhere is a cache that cannot be indexed.
-type nowhere struct{}
-
-func (nowhere) IndexField(context.Context, client.Object, string, client.IndexerFunc) error {
-	return errDown
-}
 
 func (down) Objects(context.Context, types.NamespacedName) (facts.Cluster, error) {
 	return facts.Cluster{}, errDown
@@ -39,7 +31,7 @@ func (down) MachineObject(context.Context, *v1alpha1.TalosMachine) (facts.Cluste
 
 // TestReadErrorDeniesRequest: what cannot be read is not admitted.
 func TestReadErrorDeniesRequest(t *testing.T) {
-	v := newMachineWebhook(survey.Index(down{}, nowhere{}), down{}, down{}, validation.New(nil))
+	v := newMachineWebhook(indexOf(down{}), down{}, down{}, validation.New(nil))
 	before, m := newMachine("ns", "m", allowed), newMachine("ns", "m", allowed)
 	m.Spec.ManagementPolicies = xpv2.ManagementPolicies{xpv2.ManagementActionAll} // The API server's default.
 	asked := map[string]func() error{

@@ -22,7 +22,7 @@ import (
 // overcount control planes and admit an unsafe deletion. Creates and updates may also use the manager's cache; see cachedValidator.
 func Setup(mgr ctrl.Manager, reader client.Reader) error {
 	s, j := survey.NewWith(reader, nil, nil, clock.RealClock{}), validation.New(configMapsIn(reader))
-	machines := newMachineWebhook(survey.Index(mgr.GetClient(), mgr.GetFieldIndexer()), reader, s, j)
+	machines := newMachineWebhook(survey.Index(mgr.GetClient(), mgr.GetCache()), reader, s, j)
 	clusters := &clusterValidator{configs: j, reader: reader}
 	err := errors.Join(
 		ctrl.NewWebhookManagedBy(mgr, &v1alpha1.TalosMachine{}).WithValidator(composedValidator[*v1alpha1.TalosMachine]{machines}).Complete(),

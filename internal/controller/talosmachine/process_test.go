@@ -23,6 +23,7 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	testclock "k8s.io/utils/clock/testing"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -266,11 +267,11 @@ func (d clusterClients) Look(ctx context.Context, mg *v1alpha1.TalosMachine) (su
 	return d.s.Observe(ctx, mg, d.b.Access())
 }
 
-// noIndexer keeps events from finding any TalosMachine. The tests reconcile explicitly.
-type noIndexer struct{}
+// noInformers keeps events from finding any TalosMachine. The tests reconcile explicitly.
+type noInformers struct{}
 
-func (noIndexer) IndexField(context.Context, client.Object, string, client.IndexerFunc) error {
-	return errors.ErrUnsupported
+func (noInformers) GetInformer(context.Context, client.Object, ...cache.InformerGetOption) (cache.Informer, error) {
+	return nil, errors.ErrUnsupported
 }
 
 type nopTracker struct{}
@@ -335,7 +336,7 @@ func (b *bench) newProcess() process {
 			actor:   actor,
 			hints:   hints,
 			marker:  &marker{record: &b.output, clock: b.clock},
-			watches: watch.New(nil, noIndexer{}, b.clock, idle.New(b.clock, time.Minute)),
+			watches: watch.New(nil, noInformers{}, b.clock, idle.New(b.clock, time.Minute)),
 			drift:   &drift.Detector{Clock: b.clock, Settle: 2 * pass, TryFor: tryIntervals * pass},
 		},
 		usage: nopTracker{},

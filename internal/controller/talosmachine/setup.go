@@ -29,7 +29,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	if err != nil {
 		return err
 	}
-	watches := watch.New(mgr.GetClient(), mgr.GetFieldIndexer(), o.Clock, d.Idle)
+	watches := watch.New(mgr.GetClient(), mgr.GetCache(), o.Clock, d.Idle)
 	cache.UseNodes(watches.Nodes.Of) // Listing thousands of Nodes would transfer tens of megabytes.
 	if err := watches.Start(mgr, o.Clock, o.PollInterval); err != nil {
 		return err

@@ -38,6 +38,7 @@ import (
 	"k8s.io/client-go/tools/record"
 	testclock "k8s.io/utils/clock/testing"
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 	"sigs.k8s.io/controller-runtime/pkg/config"
@@ -238,12 +239,7 @@ func (d *desk) GetAPIReader() client.Reader { return d.Client }
 
 func (d *desk) GetRESTMapper() apimeta.RESTMapper { return d.w.kinds }
 
-func (d *desk) GetFieldIndexer() client.FieldIndexer { return d }
-
-func (d *desk) IndexField(_ context.Context, _ client.Object, field string, keys client.IndexerFunc) error {
-	d.w.management.indexes[field] = keys
-	return nil
-}
+func (d *desk) GetCache() cache.Cache { return kit.Informers{From: d.Client} }
 
 func (d *desk) GetControllerOptions() config.Controller {
 	return config.Controller{SkipNameValidation: ptr.To(true)}
@@ -272,7 +268,7 @@ func (w *world) start() {
 	o := product.Options(w.t, time.Minute)
 	o.Clock, o.ManagementCA = w.clock, w.managementCA
 	in := entrance{w: w, connect: connect.New(w.Client, o.Pool, w.clock)}
-	in.survey = survey.NewWith(w.Client, survey.Index(w.Client, d), surveys(in), w.clock)
+	in.survey = survey.NewWith(w.Client, survey.Index(w.Client, d.GetCache()), surveys(in), w.clock)
 	w.must(controller.SetupWith(d, o, controller.NewDependencies(d, o, in.connect, in.survey, in.machines)))
 	w.must(webhook.Setup(d, w.Client))
 	w.hooks = d.server.WebhookMux()

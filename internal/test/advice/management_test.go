@@ -16,7 +16,6 @@ import (
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -35,7 +34,6 @@ type management struct {
 	client.WithWatch
 
 	tracker clienttesting.ObjectTracker
-	indexes map[string]client.IndexerFunc
 }
 
 func newManagement(t *testing.T) *management {
@@ -45,7 +43,7 @@ func newManagement(t *testing.T) *management {
 	if err := v1alpha1.AddToScheme(s); err != nil {
 		t.Fatal(err)
 	}
-	m := &management{indexes: map[string]client.IndexerFunc{}}
+	m := &management{}
 	m.tracker = jsonTracker{clienttesting.NewObjectTracker(s, serializer.NewCodecFactory(s).UniversalDecoder())}
 	b := fake.NewClientBuilder().WithScheme(s).WithObjectTracker(m.tracker)
 	b.WithStatusSubresource(&v1alpha1.TalosMachine{}, &v1alpha1.TalosCluster{}, &v1alpha1.TalosOperation{}, &v1alpha1.ClusterProviderConfig{})
@@ -74,24 +72,17 @@ func (m *management) list(ctx context.Context, c client.WithWatch, list client.O
 	options := (&client.ListOptions{}).ApplyOptions(opts)
 	resource, kind := m.resourceOf(list)
 	stored, err := m.tracker.List(resource, kind, options.Namespace)
-	if err != nil || reflect.TypeOf(stored) != reflect.TypeOf(list) {
+	if err != nil || reflect.TypeOf(stored) != reflect.TypeOf(list) || options.FieldSelector != nil {
 		return c.List(ctx, list, opts...)
 	}
 	items, err := meta.ExtractList(stored)
-	items = slices.DeleteFunc(items, func(o runtime.Object) bool { return !m.matches(o.(client.Object), options) })
+	items = slices.DeleteFunc(items, func(o runtime.Object) bool {
+		return options.LabelSelector != nil && !options.LabelSelector.Matches(labels.Set(o.(client.Object).GetLabels()))
+	})
 	slices.SortFunc(items, func(a, b runtime.Object) int {
 		return cmp.Compare(a.(client.Object).GetName(), b.(client.Object).GetName())
 	})
 	return errors.Join(err, meta.SetList(list, items))
-}
-
-func (m *management) matches(o client.Object, options *client.ListOptions) bool {
-	if options.LabelSelector != nil && !options.LabelSelector.Matches(labels.Set(o.GetLabels())) {
-		return false
-	}
-	return options.FieldSelector == nil || !slices.ContainsFunc(options.FieldSelector.Requirements(), func(r fields.Requirement) bool {
-		return !slices.Contains(m.indexes[r.Field](o), r.Value)
-	})
 }
 
 func (m *management) updateStatus(

@@ -136,7 +136,7 @@ var layout = map[string]layer{
 			"internal/decide/checkpoint",
 			"internal/decide/facts", "internal/decide/identity", "internal/decide/installer", "internal/decide/machinepolicy",
 			"internal/decide/rotation", "internal/decide/upgrade", "internal/decide/volume", "internal/eviction", "internal/identify",
-			"internal/imagefactory", "internal/kube/consistent", "internal/quota", "internal/spec", "internal/talos",
+			"internal/imagefactory", "internal/kube/consistent", "internal/kube/index", "internal/quota", "internal/spec", "internal/talos",
 			"internal/talos/address", "internal/talos/machineconfig", "internal/talos/pki",
 		},
 		never: both(noTalosAPI, noReconcile),
@@ -195,6 +195,7 @@ var layout = map[string]layer{
 	},
 	"internal/agefile":         {never: both(noTalosAPI, noKubernetes)},
 	"internal/snapshotstore":   {imports: []string{"internal/agefile", "internal/decide/restore"}, never: both(noTalosAPI, noKubernetes)},
+	"internal/kube/index":      {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/kube/consistent": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/metrics":         {never: both(noTalosAPI, noReconcile)},
 	"internal/version":         {},
@@ -297,7 +298,7 @@ var layout = map[string]layer{
 	"internal/controller/talosmachine/watch": {
 		imports: []string{
 			"apis/reasons", "apis/v1alpha1", "internal/controller/idle", "internal/kube/ratelimit", "internal/metrics", "internal/spec",
-			"internal/survey", "internal/talos",
+			"internal/kube/index", "internal/survey", "internal/talos",
 		},
 		never: noTalosAPI,
 	},

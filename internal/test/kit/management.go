@@ -2,6 +2,7 @@ package kit
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -10,7 +11,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	clienttesting "k8s.io/client-go/testing"
+	toolscache "k8s.io/client-go/tools/cache"
 	testclock "k8s.io/utils/clock/testing"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -54,8 +57,41 @@ func FakeClock() *testclock.FakeClock {
 type Unindexed struct{ client.Reader }
 
 // Find lists all TalosMachines.
-func (u Unindexed) Find(ctx context.Context, _ ...string) ([]v1alpha1.TalosMachine, error) {
+func (u Unindexed) Find(ctx context.Context, _ ...string) (all []*v1alpha1.TalosMachine, err error) {
 	l := &v1alpha1.TalosMachineList{}
-	err := u.List(ctx, l)
-	return l.Items, err
+	err = u.List(ctx, l)
+	for i := range l.Items {
+		all = append(all, &l.Items[i])
+	}
+	return all, err
 }
+
+// Informers is a cache whose informer of TalosMachines has the current machines of a reader. Its other methods panic.
+type Informers struct {
+	cache.Cache
+
+	From client.Reader
+}
+
+// GetInformer returns a new informer that has synced.
+func (i Informers) GetInformer(ctx context.Context, _ client.Object, _ ...cache.InformerGetOption) (cache.Informer, error) {
+	all, err := Unindexed{i.From}.Find(ctx)
+	if err != nil {
+		return nil, err
+	}
+	store := toolscache.NewIndexer(toolscache.MetaNamespaceKeyFunc, toolscache.Indexers{})
+	for _, m := range all {
+		err = errors.Join(err, store.Add(m))
+	}
+	return filledInformer{store: store}, err
+}
+
+type filledInformer struct {
+	toolscache.SharedIndexInformer
+
+	store toolscache.Indexer
+}
+
+func (filledInformer) HasSynced() bool                           { return true }
+func (i filledInformer) GetIndexer() toolscache.Indexer          { return i.store }
+func (i filledInformer) AddIndexers(x toolscache.Indexers) error { return i.store.AddIndexers(x) }

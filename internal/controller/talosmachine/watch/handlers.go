@@ -102,17 +102,14 @@ func duplicateHandler(s Cache) handler.EventHandler {
 }
 
 // byRole returns the requests for control planes and for workers, each sorted by name.
-func byRole(machines []v1alpha1.TalosMachine) (planes, workers []reconcile.Request) {
-	for i := range machines {
-		r := reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&machines[i])}
-		if machines[i].Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
+func byRole(machines []*v1alpha1.TalosMachine) (planes, workers []reconcile.Request) {
+	slices.SortFunc(machines, func(a, b *v1alpha1.TalosMachine) int { return strings.Compare(a.GetName(), b.GetName()) })
+	for _, m := range machines {
+		if r := (reconcile.Request{NamespacedName: client.ObjectKeyFromObject(m)}); m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
 			planes = append(planes, r)
 		} else {
 			workers = append(workers, r)
 		}
-	}
-	for _, rs := range [][]reconcile.Request{planes, workers} {
-		slices.SortFunc(rs, func(a, b reconcile.Request) int { return strings.Compare(a.Name, b.Name) })
 	}
 	return planes, workers
 }

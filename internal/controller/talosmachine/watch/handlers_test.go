@@ -61,13 +61,7 @@ func findsAmong(t *testing.T, machines ...client.Object) finder {
 		t.Fatal(err)
 	}
 	c := clientfake.NewClientBuilder().WithScheme(s).WithObjects(machines...).Build()
-	return newFinder(c, fakeIndexer{c})
-}
-
-type fakeIndexer struct{ client.Client }
-
-func (i fakeIndexer) IndexField(_ context.Context, o client.Object, field string, keys client.IndexerFunc) error {
-	return clientfake.AddIndex(i.Client, o, field, keys)
+	return newFinder(c, kit.Informers{From: c})
 }
 
 // wakes tells whom an event wakes: a create if there was nothing before, a delete if there is nothing after, else an update.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"k8s.io/apimachinery/pkg/types"
@@ -13,32 +12,18 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/kube/index"
 )
 
 // A finder uses a cache index to find the machines that an event affects. With thousands of machines, events are constant, and scanning
 // all machines for each event would keep a CPU core busy.
 type finder struct {
 	cached client.Reader
-	// index creates the index on first use.
-	index func(context.Context) error
+	index  index.Machines
 }
 
-// indexName is the name of the field index.
-const indexName = "concerns"
-
-func newFinder(cached client.Reader, indexer client.FieldIndexer) finder {
-	var mu sync.Mutex
-	made := false
-	return finder{cached: cached, index: func(ctx context.Context) error {
-		mu.Lock()
-		defer mu.Unlock()
-		if made {
-			return nil
-		}
-		err := indexer.IndexField(ctx, &v1alpha1.TalosMachine{}, indexName, indexKeys)
-		made = err == nil
-		return err
-	}}
+func newFinder(cached client.Reader, informers index.Informers) finder {
+	return finder{cached: cached, index: index.Machines{Informers: informers, Name: "concerns", Keys: indexKeys}}
 }
 
 // A trait is an indexed property by which the machines of a cluster are found.
@@ -61,12 +46,11 @@ func waitingFor(why xpv2.ConditionReason) trait { return trait("waits " + string
 func nodeName(name string) trait                { return trait("node " + name) }
 func systemUUID(uuid string) trait              { return trait("uuid " + strings.ToLower(uuid)) }
 
-func (t trait) in(cluster string) string { return cluster + " " + string(t) }
+func (t trait) in(cluster types.NamespacedName) string { return cluster.String() + " " + string(t) }
 
 // indexKeys returns the index keys for all traits of a machine.
-func indexKeys(o client.Object) []string {
-	m, ok := o.(*v1alpha1.TalosMachine)
-	if !ok || m.ClusterName() == "" {
+func indexKeys(m *v1alpha1.TalosMachine) []string {
+	if m.ClusterName() == "" {
 		return nil
 	}
 	traits := append(transitionTraits(m), allMachines)
@@ -88,26 +72,21 @@ func indexKeys(o client.Object) []string {
 	}
 	keys := make([]string, 0, len(traits))
 	for _, t := range traits {
-		keys = append(keys, t.in(m.ClusterName()))
+		keys = append(keys, t.in(clusterOf(m)))
 	}
 	return keys
 }
 
 // find returns the machines of a cluster that have a trait. They are shared with the cache and must not be modified.
-func (f finder) find(ctx context.Context, cluster types.NamespacedName, t trait) []v1alpha1.TalosMachine {
-	l := &v1alpha1.TalosMachineList{}
-	if f.index(ctx) != nil {
-		return nil // The next poll detects the change.
-	}
-	_ = f.cached.List(ctx, l, client.InNamespace(cluster.Namespace), client.MatchingFields{indexName: t.in(cluster.Name)},
-		client.UnsafeDisableDeepCopy)
-	return l.Items
+func (f finder) find(ctx context.Context, cluster types.NamespacedName, t trait) []*v1alpha1.TalosMachine {
+	found, _ := f.index.Find(ctx, t.in(cluster)) // After an error, the next poll detects the change.
+	return found
 }
 
-func requests(machines []v1alpha1.TalosMachine) []reconcile.Request {
+func requests(machines []*v1alpha1.TalosMachine) []reconcile.Request {
 	out := make([]reconcile.Request, 0, len(machines))
-	for i := range machines {
-		out = append(out, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(&machines[i])})
+	for _, m := range machines {
+		out = append(out, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(m)})
 	}
 	return out
 }

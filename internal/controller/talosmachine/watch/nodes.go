@@ -157,10 +157,9 @@ func (w *Nodes) enqueue(ctx context.Context, cluster types.NamespacedName, o any
 	if uuid := n.Status.NodeInfo.SystemUUID; uuid != "" {
 		found = append(found, w.machines.find(ctx, cluster, systemUUID(uuid))...)
 	}
-	found = slices.CompactFunc(found, func(a, b v1alpha1.TalosMachine) bool { return a.GetUID() == b.GetUID() })
-	for i := range found {
+	for _, m := range slices.CompactFunc(found, func(a, b *v1alpha1.TalosMachine) bool { return a.GetUID() == b.GetUID() }) {
 		select {
-		case w.events <- event.GenericEvent{Object: &found[i]}:
+		case w.events <- event.GenericEvent{Object: m}:
 		case <-ctx.Done():
 			return
 		}

@@ -102,9 +102,7 @@ func (s *patchSources) machinesBySource(ctx context.Context, namespace string) m
 		if slices.ContainsFunc(c.Spec.ForProvider.ConfigPatches, func(p v1alpha1.ClusterConfigPatch) bool { return isExternal(p.ConfigPatch) }) {
 			which = allMachines
 		}
-		machines := s.finder.find(ctx, client.ObjectKeyFromObject(c), which)
-		for k := range machines {
-			m := &machines[k]
+		for _, m := range s.finder.find(ctx, client.ObjectKeyFromObject(c), which) {
 			for _, p := range spec.Patches(c, m) {
 				for _, source := range sourcesOf(m.GetNamespace(), p.ConfigPatch) {
 					if s.machines.Has(m.GetUID()) {

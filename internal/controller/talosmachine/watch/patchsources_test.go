@@ -51,7 +51,7 @@ func TestPatchSecrets(t *testing.T) {
 		for _, o := range objects[3:] {
 			w.Ensure(o.(*v1alpha1.TalosMachine), talos.StateDigest(7), m.watch) //nolint:forcetypeassert // A test may panic.
 		}
-		s := newPatchSources(newFinder(kube, fakeIndexer{kube}), kube, w, clock.RealClock{}, time.Minute)
+		s := newPatchSources(newFinder(kube, kit.Informers{From: kube}), kube, w, clock.RealClock{}, time.Minute)
 		var got []int
 		for _, change := range []func() error{
 			func() error { return nil },
@@ -99,7 +99,15 @@ func TestPatchConfigMaps(t *testing.T) {
 	}
 	watchOver(t, func(t *testing.T, w *Machines, m *watchedMachine, wakes func() int) {
 		w.Ensure(machine, talos.StateDigest(7), m.watch)
-		s, cm := newPatchSources(newFinder(kube, fakeIndexer{kube}), kube, w, clock.RealClock{}, time.Minute), &corev1.ConfigMap{ObjectMeta: name}
+		s, cm := newPatchSources(
+			newFinder(kube, kit.Informers{From: kube}),
+			kube,
+			w,
+			clock.RealClock{},
+			time.Minute,
+		), &corev1.ConfigMap{
+			ObjectMeta: name,
+		}
 		var got []int
 		for _, change := range []func() error{
 			func() error { return nil },

@@ -20,6 +20,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/controller/idle"
+	"github.com/maesh/provider-ichor/internal/kube/index"
 	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -51,8 +52,8 @@ type Sources struct {
 }
 
 // New returns Sources that find TalosMachines in a cached client.
-func New(cached client.Reader, indexer client.FieldIndexer, c clock.Clock, poller *idle.Poller) Sources {
-	f, machines := newFinder(cached, indexer), NewMachines(c, poller)
+func New(cached client.Reader, informers index.Informers, c clock.Clock, poller *idle.Poller) Sources {
+	f, machines := newFinder(cached, informers), NewMachines(c, poller)
 	return Sources{Machines: machines, Nodes: newNodeWatches(f), finder: f, idle: poller}
 }
 
