@@ -60,6 +60,8 @@ func (m machine) removal() Finding {
 	switch {
 	case f.Reason == "":
 		f = worst(NotReconciled(m.object), m.unlessTrue(xpv2.TypeSynced))
+	case f.Reason == reasons.Prepared && m.now.Sub(f.Since) < delayedPatience: // A topology deletes the machine next.
+		f.Class = reasons.Advancing
 	case f.Class == reasons.Advancing && m.GetCondition(v1alpha1.TypeRemoval).Status == corev1.ConditionFalse:
 		f = worst(f, m.unlessTrue(xpv2.TypeSynced)) // The step has failed.
 	}

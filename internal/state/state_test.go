@@ -107,6 +107,9 @@ func TestSummarize(t *testing.T) {
 		"BudgetTooTight":   {"w-1 ConfigApplied=DrainBlocked budget=permanent", "Blocked, DrainBlocked", 0, ""},
 		"RefusedRemoval":   {"cp-1 Removal=QuorumWouldBreak", "Waiting, QuorumWouldBreak", delayedPatience, "Blocked, QuorumWouldBreak"},
 		"RemovalAfterAdd":  {"cp-1 Removal=BelowDeclaredCount; cp-4 Ready=Booting", "Changing Starting cp-4", 9 * time.Minute, "Changing Starting cp-4"},
+		"Prepared": {
+			"prod Transitioning+=EvenControlPlaneCount; cp-2 Removal=Prepared", "Changing Removing cp-2", delayedPatience, "Waiting, EvenControlPlaneCount",
+		},
 		"Deadlock":         {"w-1 ConfigApplied=WaitingForTurn; w-2 ConfigApplied=WaitingForLock", "Changing", queueLimit, "Blocked, Stalled"},
 		"StepHangs":        {"w-1 ConfigApplied=Upgrading", "Changing Upgrading w-1", stallLimit, "Blocked, Stalled"},
 		"UnknownReason":    {"w-1 ConfigApplied=FromANewerRelease", "Blocked, FromANewerRelease", 0, ""},
