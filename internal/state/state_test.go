@@ -110,10 +110,10 @@ func TestSummarize(t *testing.T) {
 		"Prepared": {
 			"prod Transitioning+=EvenControlPlaneCount; cp-2 Removal=Prepared", "Changing Removing cp-2", delayedPatience, "Waiting, EvenControlPlaneCount",
 		},
-		"Deadlock":         {"w-1 ConfigApplied=WaitingForTurn; w-2 ConfigApplied=WaitingForLock", "Changing", queueLimit, "Blocked, Stalled"},
-		"StepHangs":        {"w-1 ConfigApplied=Upgrading", "Changing Upgrading w-1", stallLimit, "Blocked, Stalled"},
-		"UnknownReason":    {"w-1 ConfigApplied=FromANewerRelease", "Blocked, FromANewerRelease", 0, ""},
-		"WorstFirst":       {"w-1 ConfigApplied=Reverted; w-2" + off, "Degraded, Unreachable, Reverted", 0, ""},
+		"Deadlock":      {"w-1 ConfigApplied=WaitingForTurn; w-2 ConfigApplied=WaitingForLock", "Changing", queueLimit, "Blocked, Stalled"},
+		"StepHangs":     {"w-1 ConfigApplied=Upgrading", "Changing Upgrading w-1", stallLimit, "Blocked, Stalled"},
+		"UnknownReason": {"w-1 ConfigApplied=FromANewerRelease", "Blocked, FromANewerRelease", 0, ""},
+		"WorstFirst":    {"w-1 ConfigApplied=Reverted; w-2" + off, "Degraded, Unreachable, Reverted", 0, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := parse(tc.objects)

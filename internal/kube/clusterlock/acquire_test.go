@@ -26,7 +26,9 @@ func TestNames(t *testing.T) {
 func TestAcquireRecordsHolder(t *testing.T) {
 	a, clk := newAPI(), fakeClock()
 	l := a.process(clk)
-	l.Labels = func(k types.NamespacedName) map[string]string { return map[string]string{"cluster": ClusterName(k.Name)} }
+	l.Labels = func(k types.NamespacedName) map[string]string {
+		return map[string]string{"cluster": ClusterName(k.Name)}
+	}
 	held := acquire(t, l, alice)
 	if held.Holder() != alice {
 		t.Errorf("holder %v", held.Holder())

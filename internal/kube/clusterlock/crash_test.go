@@ -87,7 +87,9 @@ func newSweep(a *api) *sweep {
 func (s *sweep) run(t *testing.T, c client.Client) int {
 	t.Helper()
 	l := New(c, c, s.clock)
-	l.HolderGone = func(_ context.Context, _ string, h Holder) (bool, error) { return s.gone != nil && s.gone.holder.Is(h), nil }
+	l.HolderGone = func(_ context.Context, _ string, h Holder) (bool, error) {
+		return s.gone != nil && s.gone.holder.Is(h), nil
+	}
 	for passes := range 100 {
 		ended := true
 		for _, j := range s.jobs {
