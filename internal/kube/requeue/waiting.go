@@ -22,7 +22,7 @@ const Interval = 15 * time.Second
 
 // Soon is the requeue delay after a completed step. It gives the cache time to observe the write, so that the next reconcile does not
 // read a stale object.
-const Soon = time.Second
+const Soon = 500 * time.Millisecond
 
 // Hints holds the requeue delays that current reconciles have requested. An external client sets a hint, and the reconciler from Wrap
 // consumes it at the end of the same reconcile. Hints is safe for concurrent use.
