@@ -41,6 +41,7 @@ type CacheReader interface {
 	SharesUUID(ctx context.Context, m *v1alpha1.TalosMachine) (bool, error)
 	Invalidate(cluster types.NamespacedName)
 	Expire(cluster types.NamespacedName)
+	ExpireObjects(cluster types.NamespacedName)
 	Forget(machine types.UID)
 }
 
@@ -83,6 +84,9 @@ func (c *Cache) Expire(cluster types.NamespacedName) {
 		c.entries.forget(cluster)
 	}
 }
+
+// ExpireObjects makes the next read of a small cluster use the current objects in the informer cache. It keeps the responses.
+func (c *Cache) ExpireObjects(cluster types.NamespacedName) { c.entries.markActive(cluster) }
 
 // Cluster returns the objects of a cluster, the responses of its control plane nodes, and its Nodes. Workers are not queried. Callers
 // must not modify the result.

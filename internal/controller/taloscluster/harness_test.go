@@ -310,3 +310,5 @@ func (c fixedCache) ApprovedControlPlanes(context.Context, types.NamespacedName)
 func (fixedCache) Invalidate(types.NamespacedName) {}
 
 func (fixedCache) Expire(types.NamespacedName) {}
+
+func (fixedCache) ExpireObjects(types.NamespacedName) {}

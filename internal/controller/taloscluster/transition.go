@@ -23,6 +23,7 @@ func (e *external) cachedFacts(ctx context.Context, c *v1alpha1.TalosCluster) (f
 	}
 	if age, behind := e.rolloutAge(c); isConverging(c, approved) || (behind && requeue.IsRecent(age)) {
 		e.cache.Expire(name(c))
+		e.cache.ExpireObjects(name(c)) // The event of this reconcile may be newer than a recent entry.
 	}
 	f, err := e.cache.Cluster(ctx, name(c), 0)
 	if err != nil {
@@ -46,7 +47,7 @@ func (e *external) rolloutAge(c *v1alpha1.TalosCluster) (time.Duration, bool) {
 }
 
 // pollIfStarting shortens the requeue delay while the cluster is new or a machine is being installed. No event reports that etcd or the
-// Kubernetes API has started, and the event of the last machine may arrive before the cached state includes it.
+// Kubernetes API has started, and the cached state of a large cluster may be older than the event of its last machine.
 func (e *external) pollIfStarting(c *v1alpha1.TalosCluster, f facts.Cluster, approved int) {
 	if approved != f.ApprovedControlPlanes() { // The facts are older than the event that triggered this reconcile.
 		e.hints.Shorten(name(c), 0)

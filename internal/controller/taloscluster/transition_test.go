@@ -49,3 +49,21 @@ func TestStartingClusterIsPolledBriefly(t *testing.T) {
 		}
 	}
 }
+
+func TestTransitionSeesTheEventOfItsReconcile(t *testing.T) {
+	w := newWorld(t, newCluster())
+	s, cache := w.surveyor()
+	e := w.externalWith(w.api, s, cache)
+	for deleted, name := range []string{"cp-1", "cp-2"} {
+		want := 3 - deleted
+		if f, _, err := e.cachedFacts(t.Context(), w.cluster(t.Context())); err != nil || len(f.Machines) != want {
+			t.Fatalf("got %d machines and the error %v, want %d machines", len(f.Machines), err, want)
+		}
+		if err := w.api.Delete(
+			t.Context(),
+			&v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: testNamespace, Name: name}},
+		); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
