@@ -1,6 +1,6 @@
 module github.com/maesh/provider-ichor/hack/tools/crossplane
 
-go 1.26.10
+go 1.27.0
 
 tool github.com/crossplane/crossplane/v2/cmd/crossplane
 

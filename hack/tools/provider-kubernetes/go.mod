@@ -1,6 +1,6 @@
 module github.com/crossplane-contrib/provider-kubernetes/lab
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/crossplane-contrib/provider-kubernetes v1.2.1

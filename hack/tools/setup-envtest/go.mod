@@ -1,6 +1,6 @@
 module github.com/maesh/provider-ichor/hack/tools/setup-envtest
 
-go 1.26.0
+go 1.27.0
 
 tool sigs.k8s.io/controller-runtime/tools/setup-envtest
 

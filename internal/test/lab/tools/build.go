@@ -166,8 +166,8 @@ func quickBuildSettings() (flags, env []string) {
 }
 
 // goEnv overrides the settings of the caller. A workspace or a vendor mode would undo the pins, and cgo would tie the binary to this
-// machine. The module of a tool may require a later patch version of Go, which the go command then downloads and verifies.
-var goEnv = []string{"CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=-mod=readonly -buildvcs=false", "GOTOOLCHAIN=auto"}
+// machine.
+var goEnv = []string{"CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=-mod=readonly -buildvcs=false"}
 
 // compile a tool into a file, and return what the Go command says.
 func (b builder) compile(ctx context.Context, t Tool, flags []string, into string) ([]byte, error) {
