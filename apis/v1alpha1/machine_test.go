@@ -9,7 +9,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 )
@@ -106,7 +105,7 @@ func TestTearingDown(t *testing.T) {
 			c := &TalosCluster{}
 			c.SetManagementPolicies(tc.policies)
 			if tc.deleting {
-				c.SetDeletionTimestamp(ptr.To(metav1.Now()))
+				c.SetDeletionTimestamp(new(metav1.Now()))
 			}
 			if tc.allowed {
 				c.SetAnnotations(map[string]string{AnnotationAllowDelete: "true"})
@@ -120,7 +119,7 @@ func TestTearingDown(t *testing.T) {
 
 func TestResolveReferences(t *testing.T) {
 	labelled := func(name string, labels map[string]string) client.Object {
-		return &TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: name, Labels: labels}}
+		return &TalosCluster{Namespace: "metal", Name: name, Labels: labels}
 	}
 	prod := map[string]string{"env": "prod"}
 	cases := map[string]struct {
@@ -149,7 +148,7 @@ func TestResolveReferences(t *testing.T) {
 		},
 		"Foreign": {
 			reason:   "Another namespace is never looked at.",
-			clusters: []client.Object{&TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "other", Name: "a", Labels: prod}}},
+			clusters: []client.Object{&TalosCluster{Namespace: "other", Name: "a", Labels: prod}},
 			fails:    true,
 		},
 	}
@@ -160,7 +159,7 @@ func TestResolveReferences(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := fake.NewClientBuilder().WithScheme(s).WithObjects(tc.clusters...).Build()
-			m := &TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "m"}}
+			m := &TalosMachine{Namespace: "metal", Name: "m"}
 			m.Spec.ForProvider.ClusterRef = tc.ref
 			m.Spec.ForProvider.ClusterSelector = &xpv2.Selector{MatchLabels: prod}
 			err := m.ResolveReferences(context.Background(), c)
@@ -177,13 +176,13 @@ func TestResolveReferencesMatchesController(t *testing.T) {
 		t.Fatal(err)
 	}
 	owned := func(name, by string) *TalosCluster {
-		return &TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: name, OwnerReferences: []metav1.OwnerReference{{
-			APIVersion: "example.org/v1", Kind: "Topology", Name: by, UID: "uid-of-topology", Controller: ptr.To(by == "mine"),
-		}}}}
+		return &TalosCluster{Namespace: "metal", Name: name, OwnerReferences: []metav1.OwnerReference{{
+			APIVersion: "example.org/v1", Kind: "Topology", Name: by, UID: "uid-of-topology", Controller: new(by == "mine"),
+		}}}
 	}
 	c := fake.NewClientBuilder().WithScheme(s).WithObjects(owned("a", "mine"), owned("b", "theirs")).Build()
 	m := &TalosMachine{ObjectMeta: owned("m", "mine").ObjectMeta}
-	m.Spec.ForProvider.ClusterSelector = &xpv2.Selector{MatchControllerRef: ptr.To(true)}
+	m.Spec.ForProvider.ClusterSelector = &xpv2.Selector{MatchControllerRef: new(true)}
 	if err := m.ResolveReferences(context.Background(), c); err != nil || m.ClusterName() != "a" {
 		t.Errorf("the cluster of the same composite: %q, %v", m.ClusterName(), err)
 	}

@@ -153,12 +153,10 @@ const snapshotTTL = int32(24 * time.Hour / time.Second)
 // concurrent requests share one operation.
 func SnapshotOperation(cluster types.NamespacedName, at time.Time) *TalosOperation {
 	return &TalosOperation{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: cluster.Namespace, Name: fmt.Sprintf("%s-snapshot-%d", cluster.Name, at.Unix()/60),
-			Labels: map[string]string{LabelAutomatic: "true"},
-		},
+		Namespace: cluster.Namespace, Name: fmt.Sprintf("%s-snapshot-%d", cluster.Name, at.Unix()/60),
+		Labels: map[string]string{LabelAutomatic: "true"},
 		Spec: TalosOperationSpec{
-			Kind: OperationSnapshot, ClusterRef: ClusterReference{Name: cluster.Name}, TTLSecondsAfterFinished: ptr.To(snapshotTTL),
+			Kind: OperationSnapshot, ClusterRef: ClusterReference{Name: cluster.Name}, TTLSecondsAfterFinished: new(snapshotTTL),
 		},
 	}
 }

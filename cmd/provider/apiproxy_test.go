@@ -87,7 +87,7 @@ func (f *front) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(http.StatusConflict)
 		_ = json.NewEncoder(w).Encode(metav1.Status{ // Who has gone does not want it.
-			TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Status"}, Status: metav1.StatusFailure,
+			APIVersion: "v1", Kind: "Status", Status: metav1.StatusFailure,
 			Reason: metav1.StatusReasonConflict, Code: http.StatusConflict,
 		})
 		return

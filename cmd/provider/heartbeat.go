@@ -40,7 +40,7 @@ func setupHeartbeat(mgr ctrl.Manager, f *options, watched shard.Shard) (string, 
 	}
 	name := "provider-ichor-heartbeat" + watched.Suffix()
 	renew := func(ctx context.Context) {
-		lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+		lease := &coordinationv1.Lease{Namespace: namespace, Name: name}
 		_, _ = controllerutil.CreateOrUpdate(ctx, mgr.GetClient(), lease, func() error { // After a failure, ichorctl reports the outdated Lease.
 			lease.Spec.HolderIdentity, lease.Spec.RenewTime = &name, new(metav1.NowMicro())
 			return nil

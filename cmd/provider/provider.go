@@ -179,16 +179,14 @@ func controllerOptions(f *options, log logging.Logger) (controller.Options, erro
 	limiter := ratelimit.New(clock.RealClock{}, f.maxReconcileRate)
 	metrics.Overdue(limiter.Overdue)
 	return controller.Options{
-		Options: xpcontroller.Options{
-			Logger:                  log,
-			PollInterval:            f.poll,
-			MaxConcurrentReconciles: cmp.Or(f.maxReconcileRate, ratelimit.DefaultConcurrency),
-			Gate:                    new(gate.Gate[schema.GroupVersionKind]),
-			MetricOptions: &xpcontroller.MetricOptions{
-				PollStateMetricInterval: f.pollStateMetric,
-				MRMetrics:               mrMetrics,
-				MRStateMetrics:          states,
-			},
+		Logger:                  log,
+		PollInterval:            f.poll,
+		MaxConcurrentReconciles: cmp.Or(f.maxReconcileRate, ratelimit.DefaultConcurrency),
+		Gate:                    new(gate.Gate[schema.GroupVersionKind]),
+		MetricOptions: &xpcontroller.MetricOptions{
+			PollStateMetricInterval: f.pollStateMetric,
+			MRMetrics:               mrMetrics,
+			MRStateMetrics:          states,
 		},
 		Clock: clock.RealClock{},
 		Wait:  f.wait,

@@ -16,7 +16,6 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"k8s.io/utils/ptr"
@@ -136,7 +135,7 @@ func becomesReady(t *testing.T, front *front, ports []string) {
 func observes(ctx context.Context, t *testing.T, c client.Client) {
 	t.Helper()
 	m := &v1alpha1.TalosMachine{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "cp-1"},
+		Namespace: "default", Name: "cp-1",
 		Spec: v1alpha1.TalosMachineSpec{
 			ManagedResourceSpec: xpv2.ManagedResourceSpec{ManagementPolicies: xpv2.ManagementPolicies{xpv2.ManagementActionObserve}},
 			ForProvider: v1alpha1.TalosMachineParameters{

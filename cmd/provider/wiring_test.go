@@ -12,7 +12,6 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	ctrlmetrics "sigs.k8s.io/controller-runtime/pkg/metrics"
 
@@ -151,13 +150,13 @@ func isGone(ctx context.Context, t *testing.T, c client.Client, o client.Object)
 func undeletable() []client.Object {
 	return []client.Object{
 		&v1alpha1.ClusterProviderConfig{
-			ObjectMeta: metav1.ObjectMeta{Name: "default"},
+			Name: "default",
 			Spec: v1alpha1.ClusterProviderConfigSpec{
 				ProviderConfigSpec: v1alpha1.ProviderConfigSpec{Credentials: v1alpha1.ProviderCredentials{Source: xpv2.CredentialsSourceNone}},
 			},
 		},
 		&v1alpha1.TalosCluster{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "prod"},
+			Namespace: "default", Name: "prod",
 			Spec: v1alpha1.TalosClusterSpec{
 				ManagedResourceSpec: xpv2.ManagedResourceSpec{WriteConnectionSecretToReference: &xpv2.LocalSecretReference{Name: "prod-connection"}},
 				ForProvider: v1alpha1.TalosClusterParameters{
@@ -167,7 +166,7 @@ func undeletable() []client.Object {
 			},
 		},
 		&v1alpha1.TalosMachine{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "worker-1", Finalizers: []string{v1alpha1.FinalizerMachine}},
+			Namespace: "default", Name: "worker-1", Finalizers: []string{v1alpha1.FinalizerMachine},
 			Spec: v1alpha1.TalosMachineSpec{ForProvider: v1alpha1.TalosMachineParameters{
 				ClusterRef: &v1alpha1.ClusterReference{Name: "prod"}, Role: v1alpha1.RoleWorker, Approved: true,
 				Address: "127.0.0.1:1", Install: v1alpha1.MachineInstall{Disk: "/dev/sda"},

@@ -107,10 +107,10 @@ func toJSONSchema(s extv1.JSONSchemaProps) extv1.JSONSchemaProps {
 	s.XValidations = nil
 	s.Required = slices.DeleteFunc(slices.Clone(s.Required), func(field string) bool { return s.Properties[field].Default != nil })
 	if s.Items != nil && s.Items.Schema != nil {
-		s.Items = &extv1.JSONSchemaPropsOrArray{Schema: ptr.To(toJSONSchema(*s.Items.Schema))}
+		s.Items = &extv1.JSONSchemaPropsOrArray{Schema: new(toJSONSchema(*s.Items.Schema))}
 	}
 	if s.AdditionalProperties != nil && s.AdditionalProperties.Schema != nil {
-		s.AdditionalProperties = &extv1.JSONSchemaPropsOrBool{Allows: true, Schema: ptr.To(toJSONSchema(*s.AdditionalProperties.Schema))}
+		s.AdditionalProperties = &extv1.JSONSchemaPropsOrBool{Allows: true, Schema: new(toJSONSchema(*s.AdditionalProperties.Schema))}
 	}
 	if len(s.Properties) == 0 {
 		return s

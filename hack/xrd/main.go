@@ -13,7 +13,6 @@ import (
 	xpv1 "github.com/crossplane/crossplane/apis/v2/apiextensions/v1"
 	xpv2ext "github.com/crossplane/crossplane/apis/v2/apiextensions/v2"
 	extv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
@@ -65,8 +64,8 @@ func modernXRD(s *extv1.JSONSchemaProps) (*xpv2ext.CompositeResourceDefinition, 
 	}
 	names := namesOf(v1alpha1.KindTopology, "talostopology", "talostopologies")
 	return &xpv2ext.CompositeResourceDefinition{
-		TypeMeta:   metav1.TypeMeta{APIVersion: xpv2ext.SchemeGroupVersion.String(), Kind: "CompositeResourceDefinition"},
-		ObjectMeta: metav1.ObjectMeta{Name: names.Plural + "." + v1alpha1.Group},
+		APIVersion: xpv2ext.SchemeGroupVersion.String(), Kind: "CompositeResourceDefinition",
+		Name: names.Plural + "." + v1alpha1.Group,
 		Spec: xpv2ext.CompositeResourceDefinitionSpec{
 			Group:                 v1alpha1.Group,
 			Names:                 names,
@@ -91,8 +90,8 @@ func legacyXRD(s *extv1.JSONSchemaProps) (*xpv1.CompositeResourceDefinition, err
 	names := namesOf(v1alpha1.KindLegacyTopology, "xtalostopology", "xtalostopologies")
 	claim := namesOf(v1alpha1.KindClaim, "talostopologyclaim", "talostopologyclaims")
 	return &xpv1.CompositeResourceDefinition{
-		TypeMeta:   metav1.TypeMeta{APIVersion: xpv1.SchemeGroupVersion.String(), Kind: "CompositeResourceDefinition"},
-		ObjectMeta: metav1.ObjectMeta{Name: names.Plural + "." + v1alpha1.Group},
+		APIVersion: xpv1.SchemeGroupVersion.String(), Kind: "CompositeResourceDefinition",
+		Name: names.Plural + "." + v1alpha1.Group,
 		Spec: xpv1.CompositeResourceDefinitionSpec{
 			Group:                 v1alpha1.Group,
 			Names:                 names,

@@ -59,7 +59,7 @@ func TestAccessOnARealAPIServer(t *testing.T) {
 	provider, admin, reader := as("system:masters", 0), as(first.Admins(), 0), as(first.Readers(), 0)
 	check(GrantAccess(ctx, provider, first))
 	await("both groups can read", func() bool { return readNodes(admin) == nil && readNodes(reader) == nil })
-	_, writeErr := reader.CoreV1().Nodes().Create(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a"}}, metav1.CreateOptions{})
+	_, writeErr := reader.CoreV1().Nodes().Create(ctx, &corev1.Node{Name: "a"}, metav1.CreateOptions{})
 	_, secretErr := reader.CoreV1().Secrets("").List(ctx, metav1.ListOptions{})
 	if !kerrors.IsForbidden(writeErr) || !kerrors.IsForbidden(secretErr) {
 		t.Errorf("a reader got %v for a write and %v for Secrets, want Forbidden", writeErr, secretErr)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
@@ -57,31 +56,29 @@ func newJob(t *testing.T, kube kubernetes.Interface) (Job, *ledger) {
 	voter := func(id facts.MachineID) facts.View { return facts.View{Machine: id, Healthy: facts.Of(true)} }
 	machine := facts.Machine{
 		ID: target.ID, Name: target.Name, Role: facts.ControlPlane,
-		Live:     facts.Of(facts.Live{TalosVersion: facts.Of("v1.14.0"), BootID: facts.Of(target.BootID)}),
-		Node:     facts.Of(facts.Node{Exists: true, Name: target.Node}),
-		Volumes:  facts.Of([]facts.Volume{{Name: "u-data"}, {Name: "u-dir", Directory: true}}),
-		Declared: facts.Declared{UUID: uuid, Wipe: []string{"u-data", "u-dir"}},
-		Recorded: facts.Recorded{LastMember: 0xbad},
+		Live:    facts.Of(facts.Live{TalosVersion: facts.Of("v1.14.0"), BootID: facts.Of(target.BootID)}),
+		Node:    facts.Of(facts.Node{Exists: true, Name: target.Node}),
+		Volumes: facts.Of([]facts.Volume{{Name: "u-data"}, {Name: "u-dir", Directory: true}}),
+		UUID:    uuid, Wipe: []string{"u-data", "u-dir"},
+		LastMember: 0xbad,
 	}
-	object := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: target.Name, UID: "uid-1"}}
+	object := &v1alpha1.TalosMachine{Namespace: "metal", Name: target.Name, UID: "uid-1"}
 	object.Spec.ForProvider.Address = "192.0.2.1"
 	return Job{
-		By:     by,
-		Lock:   &fakeLock{ledger: l},
-		Target: machine,
-		Inputs: Inputs{
-			Clients: fakeClients{t: t, ledger: l, kube: kube},
-			Object:  object,
-			Change: Change{
-				Config: []byte("config"), Before: []byte("before"), Runs: []byte("config"),
-				Record: v1alpha1.ChangeRecord{Change: "c1"}, TryFor: time.Minute,
-			},
+		By:      by,
+		Lock:    &fakeLock{ledger: l},
+		Target:  machine,
+		Clients: fakeClients{t: t, ledger: l, kube: kube},
+		Object:  object,
+		Change: Change{
+			Config: []byte("config"), Before: []byte("before"), Runs: []byte("config"),
+			Record: v1alpha1.ChangeRecord{Change: "c1"}, TryFor: time.Minute,
 		},
 		Facts: facts.Cluster{
 			Machines: []facts.Machine{
 				machine,
-				{ID: "uid-2", Declared: facts.Declared{UUID: uuid, Address: "192.0.2.2"}},
-				{ID: "uid-3", Declared: facts.Declared{UUID: uuid, Address: "192.0.2.3"}},
+				{ID: "uid-2", UUID: uuid, Address: "192.0.2.2"},
+				{ID: "uid-3", UUID: uuid, Address: "192.0.2.3"},
 			},
 			Etcd: facts.Etcd{Views: []facts.View{voter("uid-1"), voter("uid-2"), voter("uid-3")}},
 		},
@@ -239,7 +236,7 @@ func TestDrainIsForcedOnlyIfConfigured(t *testing.T) {
 // A step that reaches the Node by mistake does nothing to it, although its permit is good.
 func TestOnlyNodeStepsModifyNodes(t *testing.T) {
 	a, api, l := newTestActor(t), fake.NewClientset(node("node-1", uuid, false, "")), &ledger{}
-	j := Job{Lock: &fakeLock{ledger: l}, Inputs: Inputs{Clients: fakeClients{ledger: l, kube: api}}}
+	j := Job{Lock: &fakeLock{ledger: l}, Clients: fakeClients{ledger: l, kube: api}}
 	for _, s := range []step.Step{step.LeaveEtcd, step.Reboot} {
 		if err := a.doNodeStep(t.Context(), j, target, grant(s)); err == nil {
 			t.Errorf("onNode(...) carried %s out, which is no step on a Node", s)

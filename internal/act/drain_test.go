@@ -18,7 +18,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
-	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/eviction"
@@ -26,11 +25,9 @@ import (
 
 func pod(name string, change ...func(*corev1.Pod)) *corev1.Pod {
 	p := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "apps", Name: name, UID: types.UID("uid-" + name), Labels: map[string]string{"app": name},
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: "rs", UID: "rs", Controller: ptr.To(true)}},
-		},
-		Spec: corev1.PodSpec{NodeName: "node-1"},
+		Namespace: "apps", Name: name, UID: types.UID("uid-" + name), Labels: map[string]string{"app": name},
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: "rs", UID: "rs", Controller: new(true)}},
+		Spec:            corev1.PodSpec{NodeName: "node-1"},
 		Status: corev1.PodStatus{
 			Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
 		},
@@ -46,7 +43,7 @@ func unmanaged(p *corev1.Pod) { p.OwnerReferences = nil }
 func unready(p *corev1.Pod) { p.Status.Conditions[0].Status = corev1.ConditionFalse }
 
 func withData(p *corev1.Pod) {
-	p.Spec.Volumes = []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}}
+	p.Spec.Volumes = []corev1.Volume{{Name: "data", EmptyDir: &corev1.EmptyDirVolumeSource{}}}
 }
 
 // lateAndTolerant makes a pod that was scheduled after the cordon, which it tolerates.
@@ -56,7 +53,7 @@ func lateAndTolerant(p *corev1.Pod) {
 }
 
 func ending(p *corev1.Pod) {
-	p.DeletionTimestamp = ptr.To(metav1.NewTime(now))
+	p.DeletionTimestamp = new(metav1.NewTime(now))
 	p.Finalizers = []string{"example.com/slow"}
 }
 
@@ -66,9 +63,9 @@ func daemon(p *corev1.Pod) {
 
 func budget(name, app string, allowed int32) *policyv1.PodDisruptionBudget {
 	return &policyv1.PodDisruptionBudget{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "apps", Name: name},
-		Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": app}}},
-		Status:     policyv1.PodDisruptionBudgetStatus{DisruptionsAllowed: allowed, CurrentHealthy: 1, DesiredHealthy: 1},
+		Namespace: "apps", Name: name,
+		Spec:   policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": app}}},
+		Status: policyv1.PodDisruptionBudgetStatus{DisruptionsAllowed: allowed, CurrentHealthy: 1, DesiredHealthy: 1},
 	}
 }
 
@@ -223,5 +220,5 @@ func TestDrainLimitsListedBlockers(t *testing.T) {
 }
 
 func appsDaemonSet() runtime.Object {
-	return &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: "apps", Name: "ds"}}
+	return &appsv1.DaemonSet{Namespace: "apps", Name: "ds"}
 }

@@ -67,7 +67,7 @@ var steps = map[string]struct {
 	},
 	"InstallTalos": {
 		do: func(a *Actor, l Lock, p step.Act, m, _ testMachine) error {
-			j := Job{Lock: l, Inputs: Inputs{Object: &v1alpha1.TalosMachine{}}}
+			j := Job{Lock: l, Object: &v1alpha1.TalosMachine{}}
 			err := a.installTalos(context.Background(), j, p, target, m)
 			a.background.calls.Wait()
 			return err

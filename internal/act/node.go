@@ -7,7 +7,6 @@ import (
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -70,7 +69,7 @@ func (a *Actor) deleteNode(ctx context.Context, lock Lock, d step.Act, t Target,
 	if err != nil {
 		return fmt.Errorf("cannot delete Node %q: %w", t.Node, err)
 	}
-	err = k.CoreV1().Nodes().Delete(ctx, t.Node, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: ptr.To(n.GetUID())}})
+	err = k.CoreV1().Nodes().Delete(ctx, t.Node, metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: new(n.GetUID())}})
 	if err != nil && !kerrors.IsNotFound(err) {
 		return fmt.Errorf("cannot delete Node %q: %w", t.Node, err)
 	}

@@ -22,9 +22,9 @@ import (
 
 func node(name, uuid string, cordoned bool, by string) *corev1.Node {
 	n := &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: name, UID: "node-uid", Annotations: map[string]string{"kept": "yes"}},
-		Spec:       corev1.NodeSpec{Unschedulable: cordoned},
-		Status:     corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{SystemUUID: uuid}},
+		Name: name, UID: "node-uid", Annotations: map[string]string{"kept": "yes"},
+		Spec:   corev1.NodeSpec{Unschedulable: cordoned},
+		Status: corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{SystemUUID: uuid}},
 	}
 	if by != "" {
 		n.Annotations[v1alpha1.AnnotationCordonedBy] = by
@@ -110,7 +110,7 @@ func TestCordonIsNotRevertedByTalos(t *testing.T) {
 
 // objects are those that there are: a signature of another one is of one that is gone.
 var objects = facts.Cluster{Machines: []facts.Machine{
-	{ID: "uid-1", Node: facts.Of(facts.Node{Name: "node-7"}), Declared: facts.Declared{UUID: uuid}}, {ID: "uid-2"},
+	{ID: "uid-1", Node: facts.Of(facts.Node{Name: "node-7"}), UUID: uuid}, {ID: "uid-2"},
 }}
 
 func TestUncordonRevertsOnlyOwnCordon(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"github.com/google/go-cmp/cmp"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	testclock "k8s.io/utils/clock/testing"
@@ -35,7 +34,7 @@ func newRecorded(t *testing.T) (*Actor, client.Client) {
 		t.Fatal(err)
 	}
 	c := fake.NewClientBuilder().WithScheme(s).WithStatusSubresource(&v1alpha1.TalosMachine{}).WithObjects(&v1alpha1.TalosMachine{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "cp-1", UID: "uid-1", Annotations: map[string]string{"kept": "yes"}},
+		Namespace: "metal", Name: "cp-1", UID: "uid-1", Annotations: map[string]string{"kept": "yes"},
 	}).Build()
 	return New(c, testclock.NewFakePassiveClock(now), NewBackground()), c
 }

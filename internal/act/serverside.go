@@ -271,7 +271,7 @@ func (w *manifestApplier) addToInventory(ctx context.Context, applied []*unstruc
 	}
 	_, err = maps.Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: talosManager})
 	if kerrors.IsNotFound(err) {
-		inventory := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: data}
+		inventory := &corev1.ConfigMap{Name: name, Data: data}
 		_, err = maps.Create(ctx, inventory, metav1.CreateOptions{FieldManager: talosManager})
 	}
 	if err != nil {

@@ -57,7 +57,7 @@ func newWorld(t *testing.T, objects ...client.Object) *world {
 }
 
 func cluster(change ...func(*v1alpha1.TalosCluster)) *v1alpha1.TalosCluster {
-	c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: site1, Name: "home", UID: "home-uid"}}
+	c := &v1alpha1.TalosCluster{Namespace: site1, Name: "home", UID: "home-uid"}
 	c.Spec.ForProvider.Endpoint = "https://192.0.2.10:6443"
 	for _, f := range change {
 		f(c)
@@ -91,13 +91,13 @@ func pkiSecret(t *testing.T) (*corev1.Secret, *pki.Bundle) {
 		t.Fatal(err)
 	}
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: site1, Name: "home-talos-pki", UID: "pki-uid"},
-		Data:       map[string][]byte{"secrets.yaml": data},
+		Namespace: site1, Name: "home-talos-pki", UID: "pki-uid",
+		Data: map[string][]byte{"secrets.yaml": data},
 	}, b
 }
 
 func siteConfig(change ...func(*v1alpha1.ProviderConfigSpec)) *v1alpha1.ClusterProviderConfig {
-	p := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default", UID: "pc-uid", Generation: 1}}
+	p := &v1alpha1.ClusterProviderConfig{Name: "default", UID: "pc-uid", Generation: 1}
 	p.Spec.Credentials.Source = xpv2.CredentialsSourceNone
 	for _, f := range change {
 		f(&p.Spec.ProviderConfigSpec)
@@ -106,7 +106,7 @@ func siteConfig(change ...func(*v1alpha1.ProviderConfigSpec)) *v1alpha1.ClusterP
 }
 
 func ownConfig(change ...func(*v1alpha1.ProviderConfigSpec)) *v1alpha1.ProviderConfig {
-	p := &v1alpha1.ProviderConfig{ObjectMeta: metav1.ObjectMeta{Namespace: site1, Name: "own", UID: "own-uid", Generation: 1}}
+	p := &v1alpha1.ProviderConfig{Namespace: site1, Name: "own", UID: "own-uid", Generation: 1}
 	p.Spec = siteConfig(change...).Spec.ProviderConfigSpec
 	return p
 }
@@ -115,8 +115,8 @@ func credentialsFrom(namespace, name string) func(*v1alpha1.ProviderConfigSpec) 
 	return func(s *v1alpha1.ProviderConfigSpec) {
 		s.Credentials.Source = xpv2.CredentialsSourceSecret
 		s.Credentials.SecretRef = &xpv2.SecretKeySelector{
-			SecretReference: xpv2.SecretReference{Namespace: namespace, Name: name},
-			Key:             "talosconfig",
+			Namespace: namespace, Name: name,
+			Key: "talosconfig",
 		}
 	}
 }
@@ -124,7 +124,7 @@ func credentialsFrom(namespace, name string) func(*v1alpha1.ProviderConfigSpec) 
 func talosconfigSecret(namespace, name, ca string) *corev1.Secret {
 	b64 := func(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 	return &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: "creds-uid"},
+		Namespace: namespace, Name: name, UID: "creds-uid",
 		Data: map[string][]byte{"talosconfig": fmt.Appendf(nil,
 			"context: c\ncontexts:\n  c:\n    ca: %s\n    crt: %s\n    key: %s\n", b64(ca), b64("crt"), b64("key"))},
 	}
@@ -279,7 +279,7 @@ func TestAdoptedClusterKeepsVersionContract(t *testing.T) {
 			}
 			bundle = a.Bundle()
 		}
-		m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Name: "cp-1"}}
+		m := &v1alpha1.TalosMachine{Name: "cp-1"}
 		m.Spec.ForProvider = v1alpha1.TalosMachineParameters{
 			Role: v1alpha1.RoleControlPlane, Address: "192.0.2.11", Install: v1alpha1.MachineInstall{Disk: "/dev/sda"},
 		}
@@ -479,7 +479,7 @@ func TestProviderConfigs(t *testing.T) {
 			problem: `no data in key "talosconfig"`,
 			objects: []client.Object{
 				siteConfig(credentialsFrom("vault", "creds")),
-				&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "vault", Name: "creds"}},
+				&corev1.Secret{Namespace: "vault", Name: "creds"},
 				pki,
 			},
 		},

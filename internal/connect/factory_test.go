@@ -3,7 +3,6 @@ package connect
 import (
 	"testing"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
@@ -14,11 +13,11 @@ import (
 // TestFactoryURL only resolves URLs, and contacts no factory.
 func TestFactoryURL(t *testing.T) {
 	shared := func(name, host, url string) client.Object {
-		c := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		c := &v1alpha1.ClusterProviderConfig{Name: name}
 		c.Spec.ImageFactory, c.Spec.ImageFactoryURL = host, url
 		return c
 	}
-	tenant := &v1alpha1.ProviderConfig{ObjectMeta: metav1.ObjectMeta{Namespace: "tenant", Name: "own"}}
+	tenant := &v1alpha1.ProviderConfig{Namespace: "tenant", Name: "own"}
 	tenant.Spec.ImageFactory = "a.example.org"
 	for name, tc := range map[string]struct {
 		configs    []client.Object

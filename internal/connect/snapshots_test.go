@@ -23,7 +23,7 @@ import (
 func TestSnapshots(t *testing.T) {
 	const own, others = "own", "others"
 	secret := func(namespace string, data map[string][]byte) *corev1.Secret {
-		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "store"}, Data: data}
+		return &corev1.Secret{Namespace: namespace, Name: "store", Data: data}
 	}
 	keys := map[string][]byte{"accesskey": []byte("a"), "secretkey": []byte("s"), "age": []byte("AGE-SECRET-KEY-NONE")}
 	bucket := func(namespace string) *v1alpha1.SnapshotStore {
@@ -33,7 +33,7 @@ func TestSnapshots(t *testing.T) {
 	}
 	encrypted := bucket(site1)
 	encrypted.Encryption = &v1alpha1.SnapshotEncryption{IdentitySecretRef: &xpv2.SecretKeySelector{
-		SecretReference: xpv2.SecretReference{Name: "store", Namespace: site1}, Key: "age",
+		Name: "store", Namespace: site1, Key: "age",
 	}}
 	pki, _ := pkiSecret(t)
 	cases := map[string]struct {
@@ -63,10 +63,10 @@ func TestSnapshots(t *testing.T) {
 				t,
 				secret(site1, tc.data),
 				secret("elsewhere", keys), pki.DeepCopy(),
-				&v1alpha1.ProviderConfig{ObjectMeta: metav1.ObjectMeta{Namespace: site1, Name: own}, Spec: spec},
+				&v1alpha1.ProviderConfig{Namespace: site1, Name: own, Spec: spec},
 				&v1alpha1.ClusterProviderConfig{
-					ObjectMeta: metav1.ObjectMeta{Name: others},
-					Spec:       v1alpha1.ClusterProviderConfigSpec{ProviderConfigSpec: spec},
+					Name: others,
+					Spec: v1alpha1.ClusterProviderConfigSpec{ProviderConfigSpec: spec},
 				},
 			)
 			kind := map[string]string{own: v1alpha1.ProviderConfigKind, others: v1alpha1.ClusterProviderConfigKind}[tc.kind]
@@ -119,13 +119,13 @@ func TestTenantBuckets(t *testing.T) {
 				&corev1.Secret{ObjectMeta: store, Data: map[string][]byte{"accesskey": []byte("a"), "secretkey": []byte("s")}},
 				&v1alpha1.ProviderConfig{ObjectMeta: store, Spec: spec},
 				&v1alpha1.ClusterProviderConfig{
-					ObjectMeta: metav1.ObjectMeta{Name: "store"},
-					Spec:       v1alpha1.ClusterProviderConfigSpec{ProviderConfigSpec: spec},
+					Name: "store",
+					Spec: v1alpha1.ClusterProviderConfigSpec{ProviderConfigSpec: spec},
 				},
 			}
 			for i, p := range tc.policies {
 				objects = append(objects, &v1alpha1.ClusterProviderConfig{
-					ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprint("policy-", i)}, Spec: v1alpha1.ClusterProviderConfigSpec{SnapshotPolicy: p},
+					Name: fmt.Sprint("policy-", i), Spec: v1alpha1.ClusterProviderConfigSpec{SnapshotPolicy: p},
 				})
 			}
 			_, _, err := newWorld(t, objects...).connector.SnapshotStore(t.Context(), cluster(using(tc.kind, "store")))

@@ -116,7 +116,7 @@ func TestResponseLimit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a, cluster := &Access{bundle: bundle}, &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Name: "prod"}}
+	a, cluster := &Access{bundle: bundle}, &v1alpha1.TalosCluster{Name: "prod"}
 	cluster.Spec.ForProvider.Endpoint = server.URL
 	before := debug.SetMemoryLimit(memoryLimit)
 	err = a.openKubernetes(cluster, time.Now())

@@ -16,7 +16,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 	"sigs.k8s.io/yaml"
@@ -115,7 +114,7 @@ func (b *bench) bundle() string {
 	if text, err = yaml.Marshal(all); err != nil {
 		b.t.Fatalf("cannot write the bundle: %v", err)
 	}
-	b.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "import"}, Data: map[string][]byte{connect.PKISecretKey: text}})
+	b.create(&corev1.Secret{Namespace: ns, Name: "import", Data: map[string][]byte{connect.PKISecretKey: text}})
 	return "import"
 }
 
@@ -135,7 +134,7 @@ func (b *bench) wakesMachines() {
 	b.leavesInPeace(lease, m)
 	b.keepPace()
 
-	lease.Spec.HolderIdentity = ptr.To("")
+	lease.Spec.HolderIdentity = new("")
 	if err := b.Update(b.ctx, lease); err != nil {
 		b.t.Fatalf("cannot give the lock back: %v", err)
 	}
@@ -175,7 +174,7 @@ func (b *bench) wakesForNewConfig() {
 	b.t.Helper()
 	pc := &v1alpha1.ClusterProviderConfig{}
 	b.find(pc, "", "default")
-	again := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}, Spec: pc.Spec}
+	again := &v1alpha1.ClusterProviderConfig{Name: "default", Spec: pc.Spec}
 	b.wakesWorker("its provider config is deleted", func() { // That pass comes late, and must not count for what follows.
 		if err := b.Delete(b.ctx, pc); err != nil {
 			b.t.Fatalf("cannot delete the provider config: %v", err)
@@ -189,7 +188,7 @@ func (b *bench) wakesForNewConfig() {
 // wakesForTwin has another object say that it is the same machine as the worker. It is paused, so that it says nothing else.
 func (b *bench) wakesForTwin(m *v1alpha1.TalosMachine) {
 	b.t.Helper()
-	twin := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "twin"}, Spec: m.Spec}
+	twin := &v1alpha1.TalosMachine{Namespace: ns, Name: "twin", Spec: m.Spec}
 	meta.AddAnnotations(twin, map[string]string{meta.AnnotationKeyReconciliationPaused: "true"})
 	b.create(twin)
 	b.wakesWorker("its twin is found", func() {
@@ -210,10 +209,8 @@ func (b *bench) wakesForTwin(m *v1alpha1.TalosMachine) {
 func (b *bench) removesWorker() *v1alpha1.TalosMachine {
 	b.t.Helper()
 	m := &v1alpha1.TalosMachine{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: ns, Name: worker, Finalizers: []string{v1alpha1.FinalizerMachine},
-			Annotations: map[string]string{v1alpha1.AnnotationAllowDelete: "true"},
-		},
+		Namespace: ns, Name: worker, Finalizers: []string{v1alpha1.FinalizerMachine},
+		Annotations: map[string]string{v1alpha1.AnnotationAllowDelete: "true"},
 		Spec: v1alpha1.TalosMachineSpec{ForProvider: v1alpha1.TalosMachineParameters{
 			ClusterRef: &v1alpha1.ClusterReference{Name: cluster}, Role: v1alpha1.RoleWorker, Approved: true,
 			Address: "127.0.0.1:1", UUID: workerUUID, Install: v1alpha1.MachineInstall{Disk: "/dev/sda"},
@@ -255,7 +252,7 @@ func (b *bench) leavesInPeace(lease *coordinationv1.Lease, m *v1alpha1.TalosMach
 		}
 	}
 	quiet("the renewal of a lock", []client.Object{m, c}, func(int) error {
-		lease.Spec.RenewTime = ptr.To(metav1.NowMicro())
+		lease.Spec.RenewTime = new(metav1.NowMicro())
 		return b.Update(b.ctx, lease)
 	})
 	quiet("the status of a cluster", []client.Object{m, c}, func(i int) error {
@@ -324,7 +321,7 @@ func (b *bench) comesToRest(kind, name string) int {
 // joinsNode has the Node of the worker appear.
 func (b *bench) joinsNode() {
 	b.t.Helper()
-	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "any-name"}}
+	n := &corev1.Node{Name: "any-name"}
 	b.create(n)
 	n.Status.NodeInfo.SystemUUID = workerUUID
 	n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -26,8 +25,8 @@ const (
 // TestHolderGone holds that the lock of half-done work is only ever given up for an object that is surely gone.
 func TestHolderGone(t *testing.T) {
 	boom := errors.New("boom")
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "cp-1", UID: "1"}}
-	c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: cluster, UID: "2"}}
+	m := &v1alpha1.TalosMachine{Namespace: ns, Name: "cp-1", UID: "1"}
+	c := &v1alpha1.TalosCluster{Namespace: ns, Name: cluster, UID: "2"}
 	cases := map[string]struct {
 		reason  string
 		holder  clusterlock.Holder
@@ -94,7 +93,7 @@ func TestLockLabelsAndDeletedHolders(t *testing.T) {
 		t.Fatalf("NewScheme(): %v", err)
 	}
 	ctx, clk := context.Background(), clocktesting.NewFakeClock(time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC))
-	next := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "cp-2", UID: "2"}}
+	next := &v1alpha1.TalosMachine{Namespace: ns, Name: "cp-2", UID: "2"}
 	api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(next).Build()
 	locks, key := newLocks(api, api, clk), types.NamespacedName{Namespace: ns, Name: clusterlock.LeaseName(cluster)}
 	gone, err := locks.Acquire(ctx, key, clusterlock.Holder{Kind: v1alpha1.TalosMachineKind, Name: "cp-1", UID: "1"})

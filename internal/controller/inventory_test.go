@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/simulator"
 )
@@ -22,7 +20,7 @@ func (b *bench) looksAtInventories() {
 			b.t.Error(err)
 		}
 	}()
-	inventory := &v1alpha1.TalosInventory{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "rack"}}
+	inventory := &v1alpha1.TalosInventory{Namespace: ns, Name: "rack"}
 	for _, spec := range []simulator.MachineSpec{{Name: "new"}, {Name: "old", TalosVersion: "v1.12.7"}} {
 		spec.Disks = []simulator.Disk{
 			{DevPath: "/dev/nvme0n1", Size: 480e9, Model: "Fast", Transport: "nvme"}, {DevPath: "/dev/sr0", ReadOnly: true, CDROM: true},
@@ -45,7 +43,7 @@ func (b *bench) looksAtInventories() {
 			len(m.Disks) == 1 && m.Disks[0] == v1alpha1.InventoryDisk{Device: "/dev/nvme0n1", Size: "480 GB", Model: "Fast", Transport: "nvme"}
 	})
 	taker := &v1alpha1.TalosMachine{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "taker"},
+		Namespace: ns, Name: "taker",
 		Spec: v1alpha1.TalosMachineSpec{ForProvider: v1alpha1.TalosMachineParameters{
 			ClusterRef: &v1alpha1.ClusterReference{Name: "nobody"}, Role: v1alpha1.RoleWorker,
 			Address: inventory.Spec.Machines[0].Address, Install: v1alpha1.MachineInstall{Disk: "/dev/sda"},

@@ -15,7 +15,6 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 	"k8s.io/utils/ptr"
@@ -141,15 +140,15 @@ func (b *bench) change(o client.Object, change func()) {
 // TestControllersOnARealAPIServer brings a cluster from its PKI to its end. Polls are disabled in the steps that test a watch.
 func TestControllersOnARealAPIServer(t *testing.T) {
 	b := startBench(t)
-	b.create(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}})
+	b.create(&corev1.Namespace{Name: ns})
 	b.create(&v1alpha1.ClusterProviderConfig{
-		ObjectMeta: metav1.ObjectMeta{Name: "default"},
+		Name: "default",
 		Spec: v1alpha1.ClusterProviderConfigSpec{
 			ProviderConfigSpec: v1alpha1.ProviderConfigSpec{Credentials: v1alpha1.ProviderCredentials{Source: xpv2.CredentialsSourceNone}},
 		},
 	})
 	b.create(&v1alpha1.TalosCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: cluster},
+		Namespace: ns, Name: cluster,
 		Spec: v1alpha1.TalosClusterSpec{
 			ManagedResourceSpec: xpv2.ManagedResourceSpec{WriteConnectionSecretToReference: &xpv2.LocalSecretReference{Name: "prod-connection"}},
 			ForProvider: v1alpha1.TalosClusterParameters{
@@ -216,7 +215,7 @@ func (b *bench) publishes() {
 func (b *bench) wakesCluster() {
 	b.t.Helper()
 	b.comesToRest(v1alpha1.TalosClusterKind, cluster)
-	pki := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: connect.PKISecretName(cluster)}}
+	pki := &corev1.Secret{Namespace: ns, Name: connect.PKISecretName(cluster)}
 	b.change(pki, func() { pki.Finalizers = nil })
 	b.eventually("the finalizer that keeps the PKI is put back", func() string {
 		if b.find(pki, ns, pki.Name); !slices.Contains(pki.Finalizers, v1alpha1.FinalizerPKI) {
@@ -228,7 +227,7 @@ func (b *bench) wakesCluster() {
 	lease := heldLock("one")
 	b.create(lease)
 	b.showsHolder("one")
-	lease.Spec.HolderIdentity = ptr.To("TalosMachine/two")
+	lease.Spec.HolderIdentity = new("TalosMachine/two")
 	if err := b.Update(b.ctx, lease); err != nil {
 		b.t.Fatalf("cannot hand the lock over: %v", err)
 	}
@@ -247,12 +246,10 @@ func (b *bench) wakesCluster() {
 // heldLock is the lock of the cluster, held for somebody.
 func heldLock(by string) *coordinationv1.Lease {
 	return &coordinationv1.Lease{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: ns,
-			Name:      clusterlock.LeaseName(cluster),
-			Labels:    map[string]string{v1alpha1.LabelCluster: cluster},
-		},
-		Spec: coordinationv1.LeaseSpec{HolderIdentity: ptr.To("TalosMachine/" + by)},
+		Namespace: ns,
+		Name:      clusterlock.LeaseName(cluster),
+		Labels:    map[string]string{v1alpha1.LabelCluster: cluster},
+		Spec:      coordinationv1.LeaseSpec{HolderIdentity: new("TalosMachine/" + by)},
 	}
 }
 
@@ -270,7 +267,7 @@ func (b *bench) showsHolder(name string) {
 func (b *bench) wakesUp() {
 	b.t.Helper()
 	b.create(&v1alpha1.TalosMachine{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "cp-1"},
+		Namespace: ns, Name: "cp-1",
 		Spec: v1alpha1.TalosMachineSpec{ForProvider: v1alpha1.TalosMachineParameters{
 			ClusterRef: &v1alpha1.ClusterReference{Name: cluster}, Role: v1alpha1.RoleControlPlane, Approved: true,
 			Address: "127.0.0.1:1", Install: v1alpha1.MachineInstall{Disk: "/dev/sda"},
@@ -298,7 +295,7 @@ func (b *bench) tearsDown() {
 	b.t.Helper()
 	b.clock.allowPolls.Store(true) // The cached facts may not include the teardown yet.
 	// The external name marks the machine as configured. A teardown does not wait for a machine that was never configured.
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "cp-1"}}
+	m := &v1alpha1.TalosMachine{Namespace: ns, Name: "cp-1"}
 	b.change(m, func() { meta.SetExternalName(m, "00000000-0000-4000-8000-000000000001") })
 	c := b.cluster()
 	if err := b.Delete(b.ctx, c); err != nil {

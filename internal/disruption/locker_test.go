@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
@@ -47,7 +46,7 @@ func (c *counted) Acquire(ctx context.Context, key types.NamespacedName, h clust
 
 func machine(name string, role v1alpha1.MachineRole, approved bool, annotations map[string]string) *v1alpha1.TalosMachine {
 	return &v1alpha1.TalosMachine{
-		ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: name, Annotations: annotations},
+		Namespace: cluster.Namespace, Name: name, Annotations: annotations,
 		Spec: v1alpha1.TalosMachineSpec{ForProvider: v1alpha1.TalosMachineParameters{
 			ClusterRef: &v1alpha1.ClusterReference{Name: cluster.Name}, Role: role, Approved: approved,
 		}},

@@ -97,11 +97,11 @@ func newWorld(t *testing.T) *world {
 		t.Fatal(err)
 	}
 	mg.SetUID(mine.UID)
-	w.work = Work{Cluster: cluster, By: mine, Inputs: act.Inputs{Object: mg, Clients: clients{w}}}
+	w.work = Work{Cluster: cluster, By: mine, Object: mg, Clients: clients{w}}
 	w.facts = facts.Cluster{Source: facts.Survey, TakenAt: testNow, Machines: []facts.Machine{{
 		ID: "1", Name: "cp-1", Role: facts.ControlPlane,
 		Live:     facts.Of(facts.Live{Mode: facts.Configured, UUID: m.UUID, BootID: facts.Of("boot-0-of-cp-1")}),
-		Declared: facts.Declared{Approved: true, UUID: m.UUID},
+		Approved: true, UUID: m.UUID,
 	}}}
 	return w
 }
@@ -582,7 +582,7 @@ func TestRun(t *testing.T) {
 		"DrainBlocked": {
 			reason: "A pod that may not be evicted is waited for, and nothing failed.",
 			before: func(w *world) {
-				pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "alone"}, Spec: corev1.PodSpec{NodeName: "cp-1"}}
+				pod := &corev1.Pod{Namespace: "default", Name: "alone", Spec: corev1.PodSpec{NodeName: "cp-1"}}
 				_, err := w.nodes.CoreV1().Pods("default").Create(w.t.Context(), pod, metav1.CreateOptions{})
 				must(w.t, err)
 			},

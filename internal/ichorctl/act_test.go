@@ -172,10 +172,10 @@ func TestWait(t *testing.T) {
 	condition := func(c xpv2.ConditionType, s corev1.ConditionStatus) xpv2.Condition {
 		return xpv2.Condition{Type: c, Status: s, Reason: "Because", Message: "It is so"}
 	}
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "it", Generation: 2}}
+	m := &v1alpha1.TalosMachine{Namespace: "metal", Name: "it", Generation: 2}
 	m.Spec.ForProvider.Approved = true
 	m.SetConditions(condition(xpv2.TypeReady, corev1.ConditionFalse))
-	op := &v1alpha1.TalosOperation{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "it"}}
+	op := &v1alpha1.TalosOperation{Namespace: "metal", Name: "it"}
 	ended := func(phase v1alpha1.OperationPhase, s corev1.ConditionStatus) func(client.Object) {
 		return func(o client.Object) {
 			is, _ := o.(*v1alpha1.TalosOperation)

@@ -66,10 +66,10 @@ func TestPersonalCredentials(t *testing.T) {
 	kube := kit.FakeManagement(t, interceptor.Funcs{})
 	bundle, _ := pki.Sample()
 	data, err := bundle.Marshal()
-	c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "prod"}}
+	c := &v1alpha1.TalosCluster{Namespace: "metal", Name: "prod"}
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "prod-talos-pki"},
-		Data:       map[string][]byte{"secrets.yaml": data},
+		Namespace: "metal", Name: "prod-talos-pki",
+		Data: map[string][]byte{"secrets.yaml": data},
 	}
 	err = errors.Join(err, kube.Create(t.Context(), c), kube.Create(t.Context(), secret))
 	c.Status.AtProvider.CredentialsGeneration = 7

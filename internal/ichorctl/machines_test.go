@@ -17,7 +17,6 @@ import (
 	"github.com/cockroachdb/datadriven"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -53,7 +52,7 @@ func TestMachines(t *testing.T) {
 	}
 	kube := fake.NewClientBuilder().WithObjects(
 		running(t, fleet, bundle, "cp-1", v1alpha1.RoleControlPlane), running(t, fleet, bundle, "worker-1", v1alpha1.RoleWorker),
-		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "gone"}, Status: corev1.NodeStatus{
+		&corev1.Node{Name: "gone", Status: corev1.NodeStatus{
 			Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "127.83.23.99"}},
 		}},
 	).Build()
@@ -145,7 +144,7 @@ func running(t *testing.T, f *simulator.Fleet, b *pki.Bundle, name string, role 
 		Installed:      true,
 		PlatformConfig: config,
 	}, "")
-	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{
+	return &corev1.Node{Name: name, Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{
 		{Type: corev1.NodeHostName, Address: name}, {Type: corev1.NodeInternalIP, Address: at},
 	}}}
 }

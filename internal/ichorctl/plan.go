@@ -198,9 +198,9 @@ func lastDurations(all []v1alpha1.TalosOperation, kind v1alpha1.OperationKind) m
 
 func planFromRefusal(r *guard.Refusal) Plan {
 	if r == nil {
-		return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanReady}}
+		return Plan{Verdict: v1alpha1.PlanReady}
 	}
-	return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanBlocked, Reason: string(r.Reason), Message: r.Message, WayOut: r.NextStep}}
+	return Plan{Verdict: v1alpha1.PlanBlocked, Reason: string(r.Reason), Message: r.Message, WayOut: r.NextStep}
 }
 
 // predictBatches simulates an operation to predict the order in which it processes the machines.
@@ -255,7 +255,7 @@ func (c *Call) newPlanRemoveCommand() *cobra.Command {
 // checks.
 func (c *Call) planRemoval(ctx context.Context, m *v1alpha1.TalosMachine) Plan {
 	p := Plan{
-		Plan:        view.Plan{Verdict: v1alpha1.PlanReady, Steps: removalSteps(m)},
+		Verdict: v1alpha1.PlanReady, Steps: removalSteps(m),
 		VM:          view.VMResource(m),
 		Replacement: describeReplacement(m),
 	}

@@ -21,12 +21,12 @@ import (
 // TestDrainPreview checks that a plan names blocking pods and budgets, and that it runs no program from the kubeconfig.
 func TestDrainPreview(t *testing.T) {
 	pod := corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "apps", Name: "db", Labels: map[string]string{"app": "db"}},
-		Status:     corev1.PodStatus{Phase: corev1.PodRunning},
+		Namespace: "apps", Name: "db", Labels: map[string]string{"app": "db"},
+		Status: corev1.PodStatus{Phase: corev1.PodRunning},
 	}
 	budget := policyv1.PodDisruptionBudget{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "apps", Name: "single", OwnerReferences: []metav1.OwnerReference{{Name: "db"}}},
-		Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: pod.Labels}},
+		Namespace: "apps", Name: "single", OwnerReferences: []metav1.OwnerReference{{Name: "db"}},
+		Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: pod.Labels}},
 	}
 	lists := map[string]any{
 		"/api/v1/pods":                         corev1.PodList{Items: []corev1.Pod{pod}},
@@ -42,19 +42,19 @@ func TestDrainPreview(t *testing.T) {
 	kubeconfig := fmt.Sprintf(`{current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}],
 clusters: [{name: c, cluster: {server: %q}}], users: [{name: u, user: {exec: {command: does-not-exist}}}]}`, server.URL)
 
-	cluster := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "prod"}}
+	cluster := &v1alpha1.TalosCluster{Namespace: "metal", Name: "prod"}
 	cluster.SetWriteConnectionSecretToReference(&xpv2.LocalSecretReference{Name: "connection"})
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "connection"}, Data: map[string][]byte{"kubeconfig": []byte(kubeconfig)},
+		Namespace: "metal", Name: "connection", Data: map[string][]byte{"kubeconfig": []byte(kubeconfig)},
 	}
 	c := &Call{kube: kit.FakeIndexed(t)}
-	config := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	config := &v1alpha1.ClusterProviderConfig{Name: "default"}
 	for _, o := range []client.Object{config, cluster, secret} {
 		if err := c.kube.Create(t.Context(), o); err != nil {
 			t.Fatal(err)
 		}
 	}
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Name: "w-1"}}
+	m := &v1alpha1.TalosMachine{Name: "w-1"}
 	m.Status.AtProvider.NodeName = "w-1"
 
 	want := &DrainPreview{Blockers: []string{

@@ -195,21 +195,22 @@ func (p *printer) etcd(e view.Etcd) string {
 	if e.Voters == 0 {
 		return cmp.Or(e.Says, "not observed yet")
 	}
-	text := fmt.Sprintf("%d of %s healthy, quorum %d", e.Healthy, pluralize(e.Voters, "voter"), e.Quorum)
+	var text strings.Builder
+	text.WriteString(fmt.Sprintf("%d of %s healthy, quorum %d", e.Healthy, pluralize(e.Voters, "voter"), e.Quorum))
 	if e.Leader != "" {
-		text += ", leader " + e.Leader
+		text.WriteString(", leader " + e.Leader)
 	}
 	size := int64(0)
 	for _, m := range e.Members {
 		size = max(size, m.DatabaseMiB)
 		for _, a := range m.Alarms {
-			text += fmt.Sprintf(", alarm %s on %s", a, cmp.Or(m.Machine, m.ID))
+			text.WriteString(fmt.Sprintf(", alarm %s on %s", a, cmp.Or(m.Machine, m.ID)))
 		}
 	}
 	if size > 0 {
-		text += fmt.Sprintf(", database about %d MiB", size)
+		text.WriteString(fmt.Sprintf(", database about %d MiB", size))
 	}
-	return text
+	return text.String()
 }
 
 func (p *printer) machines(c view.Cluster) {

@@ -12,7 +12,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -190,7 +189,7 @@ func (c *Call) allowAndDelete(ctx context.Context, m *v1alpha1.TalosMachine) err
 	}); err != nil {
 		return err
 	}
-	err := c.kube.Delete(ctx, m, client.Preconditions{UID: ptr.To(m.GetUID())})
+	err := c.kube.Delete(ctx, m, client.Preconditions{UID: new(m.GetUID())})
 	if client.IgnoreNotFound(err) != nil {
 		deleting, revertErr := c.revertAllowDelete(ctx, m, previous)
 		if revertErr != nil {

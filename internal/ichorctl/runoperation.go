@@ -111,9 +111,8 @@ func (c *Call) createOperation(ctx context.Context, a *runOptions) error {
 	if err != nil {
 		return err
 	}
-	o := &v1alpha1.TalosOperation{ObjectMeta: metav1.ObjectMeta{
-		Namespace: ns, Name: cmp.Or(a.name, strings.ToLower(string(k))+"-"+c.Clock.Now().UTC().Format("20060102-150405")),
-	}}
+	o := &v1alpha1.TalosOperation{
+		Namespace: ns, Name: cmp.Or(a.name, strings.ToLower(string(k))+"-"+c.Clock.Now().UTC().Format("20060102-150405"))}
 	if o.Spec, err = a.spec(k, of); err != nil {
 		return err
 	}

@@ -12,7 +12,6 @@ import (
 
 	"filippo.io/age"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
@@ -58,17 +57,16 @@ func managementWithPKI(t *testing.T) client.WithWatch {
 	bundle, _ := pki.Sample()
 	data, _ := bundle.Marshal()
 	dir, _ := os.Getwd()
-	config := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	config := &v1alpha1.ClusterProviderConfig{Name: "default"}
 	config.Spec.Snapshots = &v1alpha1.SnapshotStore{Directory: dir}
 	pki := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: connect.PKISecretName("prod"), Annotations: map[string]string{
+		Namespace: "metal", Name: connect.PKISecretName("prod"), Annotations: map[string]string{
 			v1alpha1.AnnotationTalosContract: "v1.12", v1alpha1.AnnotationEndpoints: "https://192.0.2.9:6443",
-		}},
+		},
 		Data: map[string][]byte{connect.PKISecretKey: data},
 	}
-	of := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{
-		Namespace: "metal", Name: "prod", Annotations: map[string]string{"crossplane.io/external-name": bundle.ClusterID()},
-	}}
+	of := &v1alpha1.TalosCluster{
+		Namespace: "metal", Name: "prod", Annotations: map[string]string{"crossplane.io/external-name": bundle.ClusterID()}}
 	if err := errors.Join(kube.Create(t.Context(), config), kube.Create(t.Context(), pki), kube.Create(t.Context(), of)); err != nil {
 		t.Fatal(err)
 	}

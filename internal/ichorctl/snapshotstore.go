@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -33,7 +32,7 @@ func (c *Call) openSnapshots(ctx context.Context, f snapshotFlags, name string) 
 	if err != nil {
 		return clusterStore{}, err
 	}
-	of := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name}}
+	of := &v1alpha1.TalosCluster{Namespace: ns, Name: name}
 	if ns, name, isQualified := strings.Cut(name, "/"); isQualified {
 		of.Namespace, of.Name = ns, name
 	}

@@ -19,7 +19,6 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
-	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 	"github.com/maesh/provider-ichor/internal/spec"
 )
 
@@ -66,7 +65,7 @@ func (c *Call) planUpgrade(ctx context.Context, name string, to v1alpha1.Cluster
 	versions.Talos, versions.Kubernetes = cmp.Or(to.Talos, versions.Talos), cmp.Or(to.Kubernetes, versions.Kubernetes)
 	err = c.kube.Patch(ctx, after, client.MergeFrom(d.Cluster), client.DryRunAll)
 	if status := kerrors.APIStatus(nil); errors.As(err, &status) && (kerrors.IsInvalid(err) || isWebhookDenial(err)) {
-		return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanBlocked, Reason: "NotSupported", Message: formatError(err)}}, nil
+		return Plan{Verdict: v1alpha1.PlanBlocked, Reason: "NotSupported", Message: formatError(err)}, nil
 	}
 	if err != nil {
 		return Plan{}, fmt.Errorf("cannot validate the versions with a dry run: %w", wrapForbidden(err, "patch", cluster, ns))
@@ -75,7 +74,7 @@ func (c *Call) planUpgrade(ctx context.Context, name string, to v1alpha1.Cluster
 	op.Spec.Kind, op.Spec.ClusterRef.Name = v1alpha1.OperationReboot, name
 	for _, m := range slices.Sorted(maps.Keys(d.Machines)) {
 		if stop := spec.CheckImage(after, d.Machines[m]); stop != nil && followsUpgrade(d.Machines[m]) {
-			return Plan{Plan: view.Plan{Verdict: v1alpha1.PlanBlocked, Reason: reasons.ConfigRejected, Message: stop.Error()}}, nil
+			return Plan{Verdict: v1alpha1.PlanBlocked, Reason: reasons.ConfigRejected, Message: stop.Error()}, nil
 		}
 		op.Spec.Targets.Machines = append(op.Spec.Targets.Machines, m)
 	}

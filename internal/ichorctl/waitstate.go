@@ -144,7 +144,7 @@ func (f *waiter) changedSource(ctx context.Context, machines []v1alpha1.TalosMac
 	for _, entry := range facts.NamesOf(versions...).List() {
 		source, version, _ := strings.Cut(entry, "=")
 		kind, name, _ := strings.Cut(source, "/")
-		o := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: kind}}
+		o := &metav1.PartialObjectMetadata{APIVersion: "v1", Kind: kind}
 		switch err := f.kube.Get(ctx, client.ObjectKey{Namespace: f.object.GetNamespace(), Name: name}, o); {
 		case kerrors.IsForbidden(err): // The user cannot have edited this object.
 		case client.IgnoreNotFound(err) != nil:

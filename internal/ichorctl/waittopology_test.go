@@ -9,7 +9,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
@@ -64,9 +63,9 @@ func TestWaitAfterTopologyEdit(t *testing.T) {
 					return nil
 				},
 			})
-			c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "prod", OwnerReferences: []metav1.OwnerReference{
-				{APIVersion: topology.SchemeGroupVersion.String(), Kind: tc.owner, Name: "prod", Controller: ptr.To(true)},
-			}}}
+			c := &v1alpha1.TalosCluster{Namespace: "metal", Name: "prod", OwnerReferences: []metav1.OwnerReference{
+				{APIVersion: topology.SchemeGroupVersion.String(), Kind: tc.owner, Name: "prod", Controller: new(true)},
+			}}
 			if err := kube.Create(ctx, c); err != nil {
 				t.Fatal(err)
 			}

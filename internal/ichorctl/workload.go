@@ -68,9 +68,7 @@ func openWorkload(ctx context.Context, kube client.WithWatch, c *v1alpha1.TalosC
 	server, user := config.Clusters[current.Cluster], config.AuthInfos[current.AuthInfo]
 	w := workload{config: &rest.Config{
 		Host: server.Server, Timeout: workloadTimeout, QPS: 50, Burst: 100,
-		TLSClientConfig: rest.TLSClientConfig{
-			CAData: server.CertificateAuthorityData, CertData: user.ClientCertificateData, KeyData: user.ClientKeyData,
-		},
+		CAData: server.CertificateAuthorityData, CertData: user.ClientCertificateData, KeyData: user.ClientKeyData,
 	}}
 	w.Interface, err = kubernetes.NewForConfig(w.config)
 	return w, err

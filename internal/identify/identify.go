@@ -69,8 +69,8 @@ func Recipient(m *v1alpha1.TalosMachine) identity.Recipient {
 	p := m.Spec.ForProvider
 	removal, err := m.RemovalRecord()
 	return identity.Recipient{
-		Machine: approval.Machine{Name: m.GetName(), Cluster: m.ClusterName(), Role: string(p.Role), Identity: Of(p)},
-		UID:     string(m.GetUID()), IsApproved: p.Approved, IsDeleting: m.IsLeaving(), HasRemoval: err != nil || removal != nil,
+		Name: m.GetName(), Cluster: m.ClusterName(), Role: string(p.Role), Identity: Of(p),
+		UID: string(m.GetUID()), IsApproved: p.Approved, IsDeleting: m.IsLeaving(), HasRemoval: err != nil || removal != nil,
 		Claimed: m.ClaimedUUID(),
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
@@ -22,7 +21,7 @@ import (
 // migrateTwice stores the objects, migrates their cluster, and repeats that as after a crash before the stamp. It updates the objects.
 func migrateTwice(t *testing.T, objects ...client.Object) {
 	t.Helper()
-	kube, c := kit.FakeManagement(t, interceptor.Funcs{}), &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Name: "prod"}}
+	kube, c := kit.FakeManagement(t, interceptor.Funcs{}), &v1alpha1.TalosCluster{Name: "prod"}
 	m, err := Migrator{Kube: kube, Uncached: kube, Clock: kit.FakeClock()}, kube.Create(t.Context(), c)
 	for _, o := range objects {
 		withStatus, _ := o.DeepCopyObject().(client.Object)
@@ -53,7 +52,7 @@ func TestUnfinishedRotation(t *testing.T) {
 	for stored, want := range map[pki.RotationPhase]string{"Accept": "Accept false", "Swap": "Accept false", "Drop": "Swap true"} {
 		r := must(b.NewRotation(pki.TalosCA))
 		r.Phase = stored
-		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: connect.PKISecretName("prod")}, Data: map[string][]byte{
+		s := &corev1.Secret{Name: connect.PKISecretName("prod"), Data: map[string][]byte{
 			connect.PKISecretKey: must(b.Marshal()), connect.PKIRotationKey: bytes.Replace(must(r.Marshal()), []byte("verified: true\n"), nil, 1),
 		}}
 		migrateTwice(t, s)
@@ -65,7 +64,7 @@ func TestUnfinishedRotation(t *testing.T) {
 }
 
 func TestKeyFailure(t *testing.T) {
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Name: "w-1"}}
+	m := &v1alpha1.TalosMachine{Name: "w-1"}
 	m.Spec.ForProvider.ClusterRef = &v1alpha1.ClusterReference{Name: "prod"}
 	m.SetConditions(xpv2.Condition{Type: v1alpha1.TypeConfigApplied, Reason: reasons.LastKeyFailed})
 	if migrateTwice(t, m); !m.KeyRecord().Failed {

@@ -26,12 +26,9 @@ const (
 
 // hasAutomaticName reports whether the name ends with the minute at which the snapshot was due, and not with a date, for example.
 func (s Snapshot) hasAutomaticName() bool {
-	const marker, year = "-snapshot-", 365 * 24 * time.Hour
-	i := strings.LastIndex(s.Name, marker)
-	if i < 0 {
-		return false
-	}
-	minute, err := strconv.ParseInt(s.Name[i+len(marker):], 10, 32)
+	const year = 365 * 24 * time.Hour
+	_, suffix, _ := strings.CutLast(s.Name, "-snapshot-")
+	minute, err := strconv.ParseInt(suffix, 10, 32)
 	return err == nil && s.TakenAt.Sub(time.Unix(minute*60, 0)).Abs() < year
 }
 

@@ -17,7 +17,7 @@ func TestNode(t *testing.T) {
 	}
 	unreachable := corev1.Taint{Key: corev1.TaintNodeUnreachable, Effect: corev1.TaintEffectNoExecute, TimeAdded: &metav1.Time{}}
 	node := func(labels map[string]string, owned string, taints ...corev1.Taint) *corev1.Node {
-		n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Labels: labels, Annotations: map[string]string{}}, Spec: corev1.NodeSpec{Taints: taints}}
+		n := &corev1.Node{Labels: labels, Annotations: map[string]string{}, Spec: corev1.NodeSpec{Taints: taints}}
 		if owned != "" {
 			n.Annotations[v1alpha1.AnnotationNodeOwned] = owned
 		}

@@ -18,11 +18,11 @@ var start = time.Date(2026, time.March, 1, 12, 0, 0, 0, time.UTC)
 // parse builds a cluster from lines that are separated by semicolons. A line has the name of an object, and its conditions as
 // type=reason. Those are False, unless the type ends in a plus sign.
 func parse(text string) Cluster {
-	c := Cluster{TalosCluster: &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Name: "prod"}}}
+	c := Cluster{TalosCluster: &v1alpha1.TalosCluster{Name: "prod"}}
 	c.SetConditions(xpv2.ReconcileSuccess())
 	for line := range strings.SplitSeq(text, ";") {
 		words, status := strings.Fields(line), &c.Status.ConditionedStatus
-		m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Name: words[0]}}
+		m := &v1alpha1.TalosMachine{Name: words[0]}
 		m.Spec.ForProvider.ClusterRef = &v1alpha1.ClusterReference{Name: c.Name}
 		m.Spec.ForProvider.Approved, m.Status.AtProvider.UUID = true, "uuid"
 		if strings.HasPrefix(m.Name, "cp-") {
@@ -51,7 +51,7 @@ func (c *Cluster) set(m *v1alpha1.TalosMachine, status *xpv2.ConditionedStatus, 
 	case "silent":
 		c.Status.AtProvider.Etcd.Members = append(c.Status.AtProvider.Etcd.Members, v1alpha1.EtcdMemberObservation{Machine: value})
 	case "operated":
-		o := &v1alpha1.TalosOperation{ObjectMeta: metav1.ObjectMeta{Name: "reboot"}}
+		o := &v1alpha1.TalosOperation{Name: "reboot"}
 		o.Status.Turns = []v1alpha1.OperationTurn{{Machine: m.Name, Began: metav1.NewTime(start)}}
 		c.Operations = append(c.Operations, o)
 	default:

@@ -565,8 +565,8 @@ func TestLargeClusterStatusDoesNotWaitForRefresh(t *testing.T) {
 // Workers are asked only by those who want to know about just that one. Whether they are declared twice their objects tell.
 func TestWorkersInCachedState(t *testing.T) {
 	a := &fakeAccess{configured: threeMembers(), kube: kubefake.NewClientset(node("w-1", "uuid-w-1"))}
-	a.configured["addr-w-1"] = &fakeMachine{State: kit.State{UUID: "uuid-w-1", BootID: "b", Version: "v1.13.9", Status: inStage("running")}}
-	a.configured["addr-w-2"] = &fakeMachine{State: kit.State{UUID: "uuid-w-1", BootID: "b", Version: "v1.13.9", Status: inStage("running")}}
+	a.configured["addr-w-1"] = &fakeMachine{UUID: "uuid-w-1", BootID: "b", Version: "v1.13.9", Status: inStage("running")}
+	a.configured["addr-w-2"] = &fakeMachine{UUID: "uuid-w-1", BootID: "b", Version: "v1.13.9", Status: inStage("running")}
 	unpinned := machineObject("w-2", worker, func(m *v1alpha1.TalosMachine) {
 		m.Spec.ForProvider.UUID, m.Status.AtProvider.UUID = "", "uuid-w-1"
 	})
@@ -603,7 +603,7 @@ func TestWorkersIncludedInLargeClusterFacts(t *testing.T) {
 	s := NewWith(c, Index(c, kit.Informers{From: c}), a, clocktesting.NewFakePassiveClock(start))
 	for name, want := range map[string]struct{ machines, twins int }{"w-1": {largeCluster + 4, 0}, "given": {4, 1}} {
 		a.configured["addr-"+name] = &fakeMachine{
-			State: kit.State{UUID: "uuid-" + name, BootID: "b", Version: "v1.13.9", Status: inStage("running")},
+			UUID: "uuid-" + name, BootID: "b", Version: "v1.13.9", Status: inStage("running"),
 		}
 		f, err := s.Cache().WithTarget(t.Context(), home, facts.MachineID("uid-"+name))
 		m, _ := f.Machine(facts.MachineID("uid-" + name))

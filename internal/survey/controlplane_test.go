@@ -61,9 +61,7 @@ func TestWhyNotServing(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			pod := &corev1.Pod{
-				ObjectMeta: metav1.ObjectMeta{
-					Namespace: metav1.NamespaceSystem, Name: "kube-apiserver-cp-1", Annotations: map[string]string{"talos.dev/config-version": "7"},
-				},
+				Namespace: metav1.NamespaceSystem, Name: "kube-apiserver-cp-1", Annotations: map[string]string{"talos.dev/config-version": "7"},
 				Spec:   corev1.PodSpec{NodeName: "cp-1"},
 				Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}},
 			}

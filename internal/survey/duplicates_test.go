@@ -11,7 +11,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/clock"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -31,7 +30,7 @@ func TestBlockingDuplicateClaims(t *testing.T) {
 	}
 	deleting := func(m *v1alpha1.TalosMachine) {
 		m.SetFinalizers([]string{"example.org/keep"})
-		m.SetDeletionTimestamp(ptr.To(metav1.Unix(1, 0)))
+		m.SetDeletionTimestamp(new(metav1.Unix(1, 0)))
 	}
 	for name, tc := range map[string]struct {
 		mine, other changes

@@ -10,7 +10,6 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kruntime "k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
@@ -139,14 +138,14 @@ func surveyor(t *testing.T, a Opener, objects ...client.Object) (*Surveyor, *clo
 }
 
 func cluster() *v1alpha1.TalosCluster {
-	c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: home.Namespace, Name: home.Name, UID: "cluster-uid"}}
+	c := &v1alpha1.TalosCluster{Namespace: home.Namespace, Name: home.Name, UID: "cluster-uid"}
 	c.Spec.ForProvider.ControlPlane.Count = 3
 	return c
 }
 
 // machineObject is an approved control plane of cluster home whose UUID and address are made from its name.
 func machineObject(name string, change ...func(*v1alpha1.TalosMachine)) *v1alpha1.TalosMachine {
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: home.Namespace, Name: name, UID: types.UID("uid-" + name)}}
+	m := &v1alpha1.TalosMachine{Namespace: home.Namespace, Name: name, UID: types.UID("uid-" + name)}
 	m.Spec.ManagementPolicies = xpv2.ManagementPolicies{xpv2.ManagementActionAll} // The API server's default.
 	p := &m.Spec.ForProvider
 	p.ClusterRef = &v1alpha1.ClusterReference{Name: home.Name}
@@ -178,11 +177,10 @@ func threeMembers() map[string]*fakeMachine {
 	}
 	out := map[string]*fakeMachine{}
 	for i, name := range []string{"cp-1", "cp-2", "cp-3"} {
-		out["addr-"+name] = &fakeMachine{State: kit.State{
+		out["addr-"+name] = &fakeMachine{
 			UUID: "uuid-" + name, BootID: "boot-" + name, Version: "v1.13.9", Status: inStage("running"),
 			Service: talos.Service{State: "Running", Says: "Started task etcd"},
-			Etcd:    talos.EtcdStatus{Member: uint64(i + 1), Leader: 1, Term: 4}, Members: slices.Clone(list),
-		}}
+			Etcd:    talos.EtcdStatus{Member: uint64(i + 1), Leader: 1, Term: 4}, Members: slices.Clone(list)}
 	}
 	return out
 }
@@ -190,7 +188,7 @@ func threeMembers() map[string]*fakeMachine {
 func notReady(n *corev1.Node) { n.Status.Conditions[0].Status = corev1.ConditionFalse }
 
 func node(name, uuid string, change ...func(*corev1.Node)) *corev1.Node {
-	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	n := &corev1.Node{Name: name}
 	n.Status.NodeInfo.SystemUUID = uuid
 	n.Status.NodeInfo.KubeletVersion = "v1.35.4"
 	n.Status.Addresses = []corev1.NodeAddress{

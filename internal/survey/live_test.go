@@ -8,7 +8,6 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos"
-	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 // oneMachine is an Access with the same two clients at every address.
@@ -77,8 +76,8 @@ func TestIdentifyDuringFirstApply(t *testing.T) {
 // TestNoEtcdCallWithoutService checks that an installing control plane node gets no etcd call. Talos blocks such calls until they time out.
 func TestNoEtcdCallWithoutService(t *testing.T) {
 	m := &fakeMachine{
-		State: kit.State{UUID: "uuid", Status: inStage("installing")},
-		fail:  map[string]error{"EtcdService": failed(talos.NotFound)},
+		UUID: "uuid", Status: inStage("installing"),
+		fail: map[string]error{"EtcdService": failed(talos.NotFound)},
 	}
 	queryMachine(t.Context(), oneMachine{configured: m.api()}, facts.Machine{Role: facts.ControlPlane}, facts.Survey)
 	if _, err := (&Surveyor{}).Observe(t.Context(), machineObject("cp-1"), oneMachine{configured: m.api()}); err != nil {

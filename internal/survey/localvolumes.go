@@ -114,8 +114,8 @@ func listStorage(ctx context.Context, kube kubernetes.Interface) (s storage, err
 	slices.SortFunc(s.volumes, func(a, b pinnedVolume) int { return cmp.Compare(a.Name, b.Name) })
 	s.nodes, err = listPages(ctx, kube.CoreV1().Nodes().List, metav1.ListOptions{}, func(n *corev1.Node) (*corev1.Node, bool) {
 		return &corev1.Node{
-			ObjectMeta: metav1.ObjectMeta{Name: n.Name, Labels: n.Labels},
-			Status:     corev1.NodeStatus{Conditions: n.Status.Conditions},
+			Name: n.Name, Labels: n.Labels,
+			Status: corev1.NodeStatus{Conditions: n.Status.Conditions},
 		}, true
 	})
 	if err != nil {
@@ -165,7 +165,7 @@ func pinnedVolumeOf(pv *corev1.PersistentVolume) (pinnedVolume, bool) {
 	if claim == nil || claim.UID == "" || pv.Status.Phase == corev1.VolumeReleased || pv.Status.Phase == corev1.VolumeFailed {
 		return pinnedVolume{}, false
 	}
-	v := pinnedVolume{LocalVolume: facts.LocalVolume{Name: pv.Name, Claim: claim.Namespace + "/" + claim.Name, ClaimUID: string(claim.UID)}}
+	v := pinnedVolume{Name: pv.Name, Claim: claim.Namespace + "/" + claim.Name, ClaimUID: string(claim.UID)}
 	if pv.Spec.NodeAffinity == nil || pv.Spec.NodeAffinity.Required == nil {
 		return v, pv.Spec.HostPath != nil
 	}

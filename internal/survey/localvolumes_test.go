@@ -28,7 +28,7 @@ func (s kubeSource) Kubernetes() (kubernetes.Interface, error) { return s.kube, 
 
 // boundVolume returns a volume with the claim db/data. It has no node affinity if key is empty.
 func boundVolume(source corev1.PersistentVolumeSource, key string, values ...string) *corev1.PersistentVolume {
-	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}, Spec: corev1.PersistentVolumeSpec{
+	pv := &corev1.PersistentVolume{Name: "pv", Spec: corev1.PersistentVolumeSpec{
 		PersistentVolumeSource: source, ClaimRef: &corev1.ObjectReference{Namespace: "db", Name: "data", UID: "claim"},
 	}}
 	if key != "" {
@@ -48,18 +48,18 @@ func TestLocalVolumes(t *testing.T) {
 	released, reserved := boundVolume(local, host, "w-1"), boundVolume(local, host, "w-1")
 	released.Status.Phase, reserved.Spec.ClaimRef.UID = corev1.VolumeReleased, ""
 	user := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "db", Name: "db-0", OwnerReferences: []metav1.OwnerReference{
+		Namespace: "db", Name: "db-0", OwnerReferences: []metav1.OwnerReference{
 			{APIVersion: "apps/v1", Kind: "StatefulSet", Name: "db", Controller: new(true)},
-		}},
+		},
 		Spec: corev1.PodSpec{NodeName: "w-1", Volumes: []corev1.Volume{
-			{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}},
+			{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}},
 		}},
 	}
 	pending := user.DeepCopy()
 	pending.Name, pending.Spec.NodeName, pending.OwnerReferences[0].UID = "other-0", "", "other"
 	set := &appsv1.StatefulSet{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "db", Name: "db"},
-		Spec:       appsv1.StatefulSetSpec{Replicas: new(int32(2))},
+		Namespace: "db", Name: "db",
+		Spec: appsv1.StatefulSetSpec{Replicas: new(int32(2))},
 	}
 	deleted := facts.Machine{Nodename: "w-9", Node: facts.Of(facts.Node{})}
 	for name, tc := range map[string]struct {
@@ -83,7 +83,7 @@ func TestLocalVolumes(t *testing.T) {
 		"NotBoundYet":        {objects: []runtime.Object{reserved}},
 		"HostPathInUse":      {objects: []runtime.Object{boundVolume(hostPath, ""), user}, want: "pv"},
 		"HostPathUsedBefore": {
-			objects: []runtime.Object{boundVolume(hostPath, "")}, machine: &facts.Machine{Node: deleted.Node, Recorded: facts.Recorded{LastLocalVolumes: "pv"}}, want: "pv",
+			objects: []runtime.Object{boundVolume(hostPath, "")}, machine: &facts.Machine{Node: deleted.Node, LastLocalVolumes: "pv"}, want: "pv",
 		},
 		"OnlyNodeInRack":           {objects: []runtime.Object{boundVolume(csi, rack, "rack-w-1")}, want: "pv may be remote"},
 		"ReplicaOfOtherController": {objects: []runtime.Object{boundVolume(local, host, "w-1"), user, pending}, want: "pv pod db/other-0"},
@@ -92,24 +92,24 @@ func TestLocalVolumes(t *testing.T) {
 		"DeletedNode":              {objects: []runtime.Object{boundVolume(local, host, "w-9")}, machine: &deleted, want: "pv"},
 		"NodeOfSuccessor":          {objects: []runtime.Object{boundVolume(local, host, "w-1")}, machine: &facts.Machine{Nodename: "w-1", Node: deleted.Node}},
 		"RecordedBeforeLoss": {
-			objects: []runtime.Object{boundVolume(csi, custom, "id-w-9")}, machine: &facts.Machine{Node: deleted.Node, Recorded: facts.Recorded{LastLocalVolumes: "pv"}},
+			objects: []runtime.Object{boundVolume(csi, custom, "id-w-9")}, machine: &facts.Machine{Node: deleted.Node, LastLocalVolumes: "pv"},
 			want: "pv",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			kube := kubefake.NewClientset(append(tc.objects, &corev1.PersistentVolumeClaim{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "db", Name: "data", UID: "claim"},
+				Namespace: "db", Name: "data", UID: "claim",
 			})...)
 			for n, ready := range map[string]corev1.ConditionStatus{"w-1": "True", "w-2": "True", "w-3": "Unknown"} {
 				labels := map[string]string{host: n, zone: "zone-" + n, custom: "id-" + n, rack: "rack-" + n}
 				status := corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready}}}
-				if err := kube.Tracker().Add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: n, Labels: labels}, Status: status}); err != nil {
+				if err := kube.Tracker().Add(&corev1.Node{Name: n, Labels: labels, Status: status}); err != nil {
 					t.Fatal(err)
 				}
 			}
 			m := facts.Machine{
-				Node:     facts.Of(facts.Node{Exists: true, Name: "w-1"}),
-				Declared: facts.Declared{Expendable: facts.AllNames},
+				Node:       facts.Of(facts.Node{Exists: true, Name: "w-1"}),
+				Expendable: facts.AllNames,
 			}
 			if tc.machine != nil {
 				m = *tc.machine

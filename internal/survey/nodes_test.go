@@ -298,7 +298,7 @@ func TestCachedStateWithDuplicateHostname(t *testing.T) {
 // load is what is on the Nodes k-1 and k-2.
 func load() []kruntime.Object {
 	pod := func(name, on string, change ...func(*corev1.Pod)) *corev1.Pod {
-		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name}, Spec: corev1.PodSpec{NodeName: on}}
+		p := &corev1.Pod{Namespace: "default", Name: name, Spec: corev1.PodSpec{NodeName: on}}
 		for _, f := range change {
 			f(p)
 		}
@@ -311,7 +311,7 @@ func load() []kruntime.Object {
 		}
 	}
 	volume := func(name, on, pv string) *storagev1.VolumeAttachment {
-		a := &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: storagev1.VolumeAttachmentSpec{NodeName: on}}
+		a := &storagev1.VolumeAttachment{Name: name, Spec: storagev1.VolumeAttachmentSpec{NodeName: on}}
 		if pv != "" {
 			a.Spec.Source.PersistentVolumeName = &pv
 		}
@@ -319,19 +319,19 @@ func load() []kruntime.Object {
 	}
 	claim := func(name, pv string) *corev1.PersistentVolumeClaim {
 		return &corev1.PersistentVolumeClaim{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
-			Spec:       corev1.PersistentVolumeClaimSpec{VolumeName: pv},
+			Namespace: "default", Name: name,
+			Spec: corev1.PersistentVolumeClaimSpec{VolumeName: pv},
 		}
 	}
 	now := metav1.Now()
 	return []kruntime.Object{
 		node("k-1", "uuid-cp-1"),
 		node("k-2", "uuid-cp-2"),
-		&appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "agent"}},
+		&appsv1.DaemonSet{Namespace: "default", Name: "agent"},
 		pod("web", "k-1", owned("ReplicaSet", "web")),
 		pod("bare", "k-1"),
 		pod("scratch", "k-1", owned("ReplicaSet", "scratch"), func(p *corev1.Pod) {
-			p.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}}
+			p.Spec.Volumes = []corev1.Volume{{EmptyDir: &corev1.EmptyDirVolumeSource{}}}
 		}),
 		pod("going", "k-1", owned("ReplicaSet", "going"), func(p *corev1.Pod) {
 			p.DeletionTimestamp, p.Finalizers = &now, []string{"x/y"}
@@ -339,11 +339,11 @@ func load() []kruntime.Object {
 		pod("agent-1", "k-1", owned("DaemonSet", "agent"), func(p *corev1.Pod) {
 			p.Spec.Volumes = []corev1.Volume{
 				{
-					Name:         "data",
-					VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "agent-data"}},
+					Name:                  "data",
+					PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "agent-data"},
 				},
-				{Name: "scratch", VolumeSource: corev1.VolumeSource{Ephemeral: &corev1.EphemeralVolumeSource{}}},
-				{Name: "tmp", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
+				{Name: "scratch", Ephemeral: &corev1.EphemeralVolumeSource{}},
+				{Name: "tmp", EmptyDir: &corev1.EmptyDirVolumeSource{}},
 			}
 		}),
 		claim(

@@ -273,11 +273,9 @@ func SpecFacts(m *v1alpha1.TalosMachine) facts.Machine {
 func factsOf(m *v1alpha1.TalosMachine) (facts.Machine, error) {
 	f := facts.Machine{
 		LocalVolumes: facts.NotQueried[[]facts.LocalVolume](), Serving: facts.NotQueried[string](),
-		Declared: facts.Declared{Generation: m.GetGeneration(), Deleting: m.IsLeaving(), Uncommitted: m.GetDeletionTimestamp() == nil},
-		Recorded: facts.Recorded{
-			Untouched: isUntouched(m), LastVersion: m.Status.AtProvider.TalosVersion, NonVoting: m.IsVoteless(),
-			Joined: joinedUUID(m), ClaimedUUID: m.ClaimedUUID(),
-		},
+		Generation: m.GetGeneration(), Deleting: m.IsLeaving(), Uncommitted: m.GetDeletionTimestamp() == nil,
+		Untouched: isUntouched(m), LastVersion: m.Status.AtProvider.TalosVersion, NonVoting: m.IsVoteless(),
+		Joined: joinedUUID(m), ClaimedUUID: m.ClaimedUUID(),
 	}
 	SetSpecFacts(&f, m)
 	if r := m.Status.AtProvider.Removal; r != nil {

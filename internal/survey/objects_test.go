@@ -101,16 +101,12 @@ func TestFactsOfObjects(t *testing.T) {
 			ID: "uid-cp-1", Name: "cp-1", Role: facts.ControlPlane, Volumes: facts.Of[[]facts.Volume](nil),
 			Live: facts.NotQueried[facts.Live](), Node: facts.Unknown[facts.Node](why),
 			LocalVolumes: facts.NotQueried[[]facts.LocalVolume](), Serving: facts.NotQueried[string](),
-			Declared: facts.Declared{
-				Address: "addr-cp-1", Approved: true, Deleting: true, AllowDelete: true, UUID: "uuid-cp-1",
-				Holds:             []facts.Hold{{Owner: "backup", Reason: "runs"}, {Owner: "rook", Reason: "osd.3 moves"}},
-				RemoveUnreachable: true, AcceptedUnwiped: "uuid-cp-1", Hostname: "cp-1",
-				Disk: "the disk specified in its configuration",
-			},
-			Recorded: facts.Recorded{
-				ClaimedUUID: "uuid-cp-1", LastMember: 0xff, NonVoting: true, Joined: "uuid-cp-1",
-				Record: &facts.Record{UUID: "uuid-cp-1", BootID: "b", Member: 0xa1, Reset: true},
-			},
+			Address: "addr-cp-1", Approved: true, Deleting: true, AllowDelete: true, UUID: "uuid-cp-1",
+			Holds:             []facts.Hold{{Owner: "backup", Reason: "runs"}, {Owner: "rook", Reason: "osd.3 moves"}},
+			RemoveUnreachable: true, AcceptedUnwiped: "uuid-cp-1", Hostname: "cp-1",
+			Disk:        "the disk specified in its configuration",
+			ClaimedUUID: "uuid-cp-1", LastMember: 0xff, NonVoting: true, Joined: "uuid-cp-1",
+			Record: &facts.Record{UUID: "uuid-cp-1", BootID: "b", Member: 0xa1, Reset: true},
 		}},
 	}
 	if diff := cmp.Diff(want, got, sameFacts); diff != "" {
@@ -353,7 +349,7 @@ func TestDuplicates(t *testing.T) {
 // A machine without a pin that turns out to be another one's hardware blocks both, although only its answer shows it.
 func TestDuplicateByObservedUUID(t *testing.T) {
 	machines := threeMembers()
-	machines["addr-new"] = &fakeMachine{State: kit.State{UUID: "uuid-cp-1", BootID: "b", Version: "v1.13.9", Status: inStage("running")}}
+	machines["addr-new"] = &fakeMachine{UUID: "uuid-cp-1", BootID: "b", Version: "v1.13.9", Status: inStage("running")}
 	s, _ := surveyor(t, &fakeAccess{configured: machines, kubeErr: errNoKube}, cluster(), machineObject("cp-1"),
 		machineObject("new", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.UUID = "" }))
 	f, err := s.Cluster(t.Context(), home, "")

@@ -26,10 +26,9 @@ func TestOperationOrder(t *testing.T) {
 		"last":    {4, v1alpha1.OperationRecord{}},
 		"failed":  {0, v1alpha1.OperationRecord{Phase: v1alpha1.OperationFailed}},
 	} {
-		op := &v1alpha1.TalosOperation{ObjectMeta: metav1.ObjectMeta{
+		op := &v1alpha1.TalosOperation{
 			Namespace: "metal", Name: name, UID: types.UID(name),
-			CreationTimestamp: metav1.NewTime(now.Add(time.Duration(o.created) * time.Minute)),
-		}}
+			CreationTimestamp: metav1.NewTime(now.Add(time.Duration(o.created) * time.Minute))}
 		op.Spec.Kind, op.Spec.ClusterRef.Name = v1alpha1.OperationReboot, "prod"
 		if err := op.SetOperationRecord(o.record); err != nil {
 			t.Fatal(err)

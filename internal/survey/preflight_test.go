@@ -66,12 +66,12 @@ func TestKubernetesUpgrade(t *testing.T) {
 	}
 	machines := []facts.Machine{
 		{
-			Name:     "cp-1",
-			Role:     facts.ControlPlane,
-			Declared: facts.Declared{Address: "192.0.2.1"},
+			Name:    "cp-1",
+			Role:    facts.ControlPlane,
+			Address: "192.0.2.1",
 		},
-		{Name: "w-1", Role: facts.Worker, Declared: facts.Declared{Address: "192.0.2.2"}},
-		{Name: "w-2", Role: facts.Worker, Declared: facts.Declared{Address: "192.0.2.3"}},
+		{Name: "w-1", Role: facts.Worker, Address: "192.0.2.2"},
+		{Name: "w-2", Role: facts.Worker, Address: "192.0.2.3"},
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
@@ -106,19 +106,19 @@ func TestUnknownUpgrade(t *testing.T) {
 		kube       error
 		want       string
 	}{
-		"Silent": {&fakeMachine{State: kit.State{Pods: whole}}, &fakeMachine{fail: map[string]error{"Kubelet": errBoom}}, nil, "cannot check w-1"},
+		"Silent": {&fakeMachine{Pods: whole}, &fakeMachine{fail: map[string]error{"Kubelet": errBoom}}, nil, "cannot check w-1"},
 		"NoPods": {&fakeMachine{fail: map[string]error{"StaticPods": errBoom}}, &fakeMachine{}, nil, "cannot check cp-1"},
 		"Down":   {&fakeMachine{}, &fakeMachine{}, nil, "it is not running an API server"},
-		"Closed": {&fakeMachine{State: kit.State{Pods: whole}}, &fakeMachine{}, errBoom, "cannot check for objects"},
+		"Closed": {&fakeMachine{Pods: whole}, &fakeMachine{}, errBoom, "cannot check for objects"},
 	} {
 		a := &fakeAccess{configured: map[string]*fakeMachine{"192.0.2.1": tc.cp, "192.0.2.2": tc.worker}, kubeErr: tc.kube}
 		got, err := removedFeatures(t.Context(), a, []facts.Machine{
 			{
-				Name:     "cp-1",
-				Role:     facts.ControlPlane,
-				Declared: facts.Declared{Address: "192.0.2.1"},
+				Name:    "cp-1",
+				Role:    facts.ControlPlane,
+				Address: "192.0.2.1",
 			},
-			{Name: "w-1", Role: facts.Worker, Declared: facts.Declared{Address: "192.0.2.2"}},
+			{Name: "w-1", Role: facts.Worker, Address: "192.0.2.2"},
 		}, "v1.35.4", "v1.36.1")
 		if err == nil || got != nil || !strings.Contains(err.Error(), tc.want) {
 			t.Errorf("%s: got %q and %v, want an error that says %q", name, got, err, tc.want)
@@ -168,7 +168,7 @@ func TestKubernetesUpgradePreflight(t *testing.T) {
 				m.Pods = []talos.StaticPod{{Name: "kube-apiserver", Command: []string{"/usr/local/bin/kube-apiserver"}}}
 			}
 			machines["addr-w-1"] = &fakeMachine{
-				State: kit.State{UUID: "uuid-w-1", Status: inStage("running"), Kubelet: talos.Kubelet{FeatureGates: []string{tc.gate}}},
+				UUID: "uuid-w-1", Status: inStage("running"), Kubelet: talos.Kubelet{FeatureGates: []string{tc.gate}},
 			}
 			if tc.silent {
 				machines["addr-w-1"].fail = map[string]error{"Kubelet": failed(talos.Unreachable)}

@@ -13,12 +13,12 @@ import (
 
 func TestRolloutPolicy(t *testing.T) {
 	workers := []facts.Machine{
-		{Role: facts.ControlPlane, Declared: facts.Declared{Approved: true}},
+		{Role: facts.ControlPlane, Approved: true},
 		{Role: facts.Worker},
-		{Role: facts.Worker, Declared: facts.Declared{Approved: true}, Recorded: facts.Recorded{Removed: true}},
+		{Role: facts.Worker, Approved: true, Removed: true},
 	}
 	for range 25 {
-		workers = append(workers, facts.Machine{Role: facts.Worker, Declared: facts.Declared{Approved: true}})
+		workers = append(workers, facts.Machine{Role: facts.Worker, Approved: true})
 	}
 	at := func(text string) *intstr.IntOrString { v := intstr.Parse(text); return &v }
 	now := time.Date(2026, 3, 6, 12, 0, 0, 0, time.UTC)

@@ -78,12 +78,12 @@ func newLab(t *testing.T, version string) *lab {
 	}
 	c := cluster()
 	c.Spec.ForProvider.Endpoint = "https://127.0.0.1:1"
-	site := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	site := &v1alpha1.ClusterProviderConfig{Name: "default"}
 	site.Spec.Credentials.Source = xpv2.CredentialsSourceNone
 	site.Spec.Timeouts.Request = &metav1.Duration{Duration: 2 * time.Second}
 	objects := []client.Object{c, site, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: home.Namespace, Name: connect.PKISecretName(home.Name)},
-		Data:       map[string][]byte{connect.PKISecretKey: data},
+		Namespace: home.Namespace, Name: connect.PKISecretName(home.Name),
+		Data: map[string][]byte{connect.PKISecretKey: data},
 	}}
 
 	l := &lab{fleet: fleet, cluster: c, calls: map[string]int{}}

@@ -110,11 +110,9 @@ func TestReachableCluster(t *testing.T) {
 			}),
 			Node: facts.Of(n), Volumes: facts.Of[[]facts.Volume](nil),
 			LocalVolumes: facts.NotQueried[[]facts.LocalVolume](), Serving: facts.NotQueried[string](),
-			Declared: facts.Declared{
-				Address: "addr-" + name, Approved: true, Uncommitted: true, UUID: "uuid-" + name, Hostname: name,
-				Disk: "the disk specified in its configuration",
-			},
-			Recorded: facts.Recorded{ClaimedUUID: "uuid-" + name},
+			Address: "addr-" + name, Approved: true, Uncommitted: true, UUID: "uuid-" + name, Hostname: name,
+			Disk:        "the disk specified in its configuration",
+			ClaimedUUID: "uuid-" + name,
 		})
 		want.Etcd.Views = append(
 			want.Etcd.Views,
@@ -345,7 +343,7 @@ func TestMaintenanceModeMachine(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			m := &fakeMachine{State: kit.State{UUID: "uuid-cp-1", Status: inStage("maintenance"), Version: tc.version}, fail: tc.fail}
+			m := &fakeMachine{UUID: "uuid-cp-1", Status: inStage("maintenance"), Version: tc.version, fail: tc.fail}
 			a := &fakeAccess{blank: map[string]*fakeMachine{"addr-cp-1": m}, kube: kubefake.NewClientset()}
 			s, _ := surveyor(t, a, cluster(), machineObject("cp-1", func(m *v1alpha1.TalosMachine) {
 				m.Spec.ForProvider.MaintenanceFingerprint = "pin"
@@ -369,7 +367,7 @@ func TestMaintenanceModeMachine(t *testing.T) {
 }
 
 func TestWorkersAreNotQueriedForEtcd(t *testing.T) {
-	w := &fakeMachine{State: kit.State{UUID: "uuid-w", BootID: "b", Version: "v1.13.9", Status: inStage("running")}}
+	w := &fakeMachine{UUID: "uuid-w", BootID: "b", Version: "v1.13.9", Status: inStage("running")}
 	a := &fakeAccess{configured: map[string]*fakeMachine{"addr-w": w}, kube: kubefake.NewClientset()}
 	s, _ := surveyor(t, a, cluster(), machineObject("w", worker))
 	f, err := s.Cluster(t.Context(), home, "")
@@ -500,7 +498,7 @@ func TestWorkerSurveySkipsUnrelatedWorkers(t *testing.T) {
 	)}
 	objects := []client.Object{cluster(), machineObject("cp-1")}
 	for _, name := range []string{"w-1", "w-2", "w-3"} {
-		a.configured["addr-"+name] = &fakeMachine{State: kit.State{UUID: "uuid-" + name, Status: inStage("running")}}
+		a.configured["addr-"+name] = &fakeMachine{UUID: "uuid-" + name, Status: inStage("running")}
 		m := machineObject(name, worker)
 		if name != "w-1" {
 			if err := m.SetChangeRecord(v1alpha1.ChangeRecord{Change: "c1"}); err != nil {
@@ -509,10 +507,10 @@ func TestWorkerSurveySkipsUnrelatedWorkers(t *testing.T) {
 		}
 		objects = append(objects, m)
 	}
-	a.configured["addr-w-4"] = &fakeMachine{State: kit.State{UUID: "uuid-w-4", Status: inStage("running")}}
+	a.configured["addr-w-4"] = &fakeMachine{UUID: "uuid-w-4", Status: inStage("running")}
 	objects = append(objects, machineObject("w-4", worker, recorded))
 	for _, name := range []string{"w-5", "w-6", "w-7", "w-8"} {
-		a.configured["addr-"+name] = &fakeMachine{State: kit.State{UUID: "uuid-" + name, Status: inStage("running")}}
+		a.configured["addr-"+name] = &fakeMachine{UUID: "uuid-" + name, Status: inStage("running")}
 		objects = append(objects, machineObject(name, worker, func(m *v1alpha1.TalosMachine) {
 			m.Status.AtProvider.NodeName = name
 			if name == "w-8" {

@@ -47,8 +47,8 @@ func topologiesOf(c *v1alpha1.TalosCluster) []*metav1.PartialObjectMetadata {
 	}
 	refer := func(kind string, key types.NamespacedName) *metav1.PartialObjectMetadata {
 		return &metav1.PartialObjectMetadata{
-			TypeMeta:   metav1.TypeMeta{APIVersion: owner.APIVersion, Kind: kind},
-			ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name},
+			APIVersion: owner.APIVersion, Kind: kind,
+			Namespace: key.Namespace, Name: key.Name,
 		}
 	}
 	if owner.Kind != topology.KindLegacyTopology {

@@ -9,7 +9,6 @@ import (
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
@@ -47,12 +46,11 @@ func TestPausedTopology(t *testing.T) {
 		"UnknownIsAnError": {owner: topology.KindTopology, reader: topologyReader{err: errors.New("timeout")}, wantErr: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{
+			c := &v1alpha1.TalosCluster{
 				Labels: map[string]string{labelClaimName: "prod"},
 				OwnerReferences: []metav1.OwnerReference{
-					{APIVersion: topology.SchemeGroupVersion.String(), Kind: tc.owner, Name: "prod-x1", Controller: ptr.To(true)},
-				},
-			}}
+					{APIVersion: topology.SchemeGroupVersion.String(), Kind: tc.owner, Name: "prod-x1", Controller: new(true)},
+				}}
 			got, err := pausedTopology(t.Context(), tc.reader, c)
 			if got != tc.want || (err != nil) != tc.wantErr {
 				t.Errorf("pausedTopology() = %+v, %v; want %+v, error: %t", got, err, tc.want, tc.wantErr)

@@ -96,7 +96,7 @@ func (c *Client) Watch(ctx context.Context, onChange func(StateDigest), ended fu
 	detach := context.AfterFunc(used.life, func() { cancel(errReplaced) })    //nolint:contextcheck // It tracks the connection's lifetime.
 	silent := time.AfterFunc(c.request, func() { cancel(errNoInitialState) }) //nolint:forbidigo // Request timeouts always use real time.
 
-	f := &machineWatch{view: view{active: digest64(nil), persistent: digest64(nil), status: digestOf(Status{})}, pending: len(watched)}
+	f := &machineWatch{active: digest64(nil), persistent: digest64(nil), status: digestOf(Status{}), pending: len(watched)}
 	f.onChange = func(g StateDigest) { silent.Stop(); onChange(g) }
 	f.ended = func(err error) {
 		class, cause := Canceled, context.Cause(ctx)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/utils/ptr"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -140,7 +139,7 @@ func injectFault(t run, c *core) {
 func runAnyControllers(t run, c *core, seen map[string]int) {
 	c.crashAfter = nil
 	if t.between(0, 3) == 0 {
-		c.crashAfter = ptr.To(t.between(0, 14))
+		c.crashAfter = new(t.between(0, 14))
 		seen["crash"]++
 	}
 

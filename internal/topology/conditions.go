@@ -88,7 +88,7 @@ func machinesReady(p Plan) *fnv1.Condition {
 	missing := p.missingMachines()
 
 	for _, name := range missing {
-		waiting = append(waiting, Planned{Desired: planner.Desired{Entry: planner.Entry{Name: name}}})
+		waiting = append(waiting, Planned{Name: name})
 	}
 
 	switch {

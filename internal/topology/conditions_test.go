@@ -120,7 +120,7 @@ func TestUpToDateReason(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			existing := &Machine{Object: &v1alpha1.TalosMachine{}, Configured: tc.machine}
 			plan := Plan{
-				Planned: []Planned{{Desired: planner.Desired{Entry: planner.Entry{Approved: true}}, Existing: existing}},
+				Planned: []Planned{{Approved: true, Existing: existing}},
 			}
 			if diff := cmp.Diff(tc.want, upToDate(tc.rollout.input(t), plan).GetReason()); diff != "" {
 				t.Errorf("reason: -want, +got:\n%s", diff)
@@ -154,7 +154,7 @@ func TestPlannerReasonsAreThoseOfTheAPI(t *testing.T) {
 func TestIsStuckIgnoresTheMessage(t *testing.T) {
 	booting := planner.Condition{Status: "False", Reason: "Booting", Message: "One sentence. Another sentence"}
 	for _, blocked := range []bool{false, true} {
-		if got := (Planned{Existing: &Machine{Machine: planner.Machine{Ready: booting}, EtcdBlocked: blocked}}).isStuck(); got != blocked {
+		if got := (Planned{Existing: &Machine{Ready: booting, EtcdBlocked: blocked}}).isStuck(); got != blocked {
 			t.Errorf("isStuck() = %t for a booting machine with EtcdBlocked %t", got, blocked)
 		}
 	}

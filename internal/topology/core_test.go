@@ -17,7 +17,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	testclock "k8s.io/utils/clock/testing"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -255,7 +254,7 @@ func (c *core) remove(name string, o *unstructured.Unstructured) string {
 	if o.GetKind() != kindVM && o.GetDeletionTimestamp() == nil && o.GetAnnotations()[v1alpha1.AnnotationAllowDelete] != "true" {
 		c.t.Errorf("%s was dropped without permission", name)
 	}
-	o.SetDeletionTimestamp(ptr.To(metav1.NewTime(c.clock.Now())))
+	o.SetDeletionTimestamp(new(metav1.NewTime(c.clock.Now())))
 	return "- " + o.GetKind() + " " + o.GetName()
 }
 
@@ -269,7 +268,7 @@ func (c *core) apply(name string, s *structpb.Struct) string {
 	annotations[annotationResourceName] = name
 	want.SetAnnotations(annotations)
 	want.SetOwnerReferences([]metav1.OwnerReference{{
-		APIVersion: c.xr.GetAPIVersion(), Kind: c.xr.GetKind(), Name: c.xr.GetName(), UID: c.xr.GetUID(), Controller: ptr.To(true),
+		APIVersion: c.xr.GetAPIVersion(), Kind: c.xr.GetKind(), Name: c.xr.GetName(), UID: c.xr.GetUID(), Controller: new(true),
 	}})
 	before, there := c.objects[name]
 	if name == c.refused {
@@ -324,7 +323,7 @@ func (c *core) again() {
 	c.connection = nil
 	for _, name := range c.names() {
 		if o := c.objects[name]; o.GetAPIVersion() == v1alpha1.SchemeGroupVersion.String() {
-			o.SetDeletionTimestamp(ptr.To(metav1.Unix(1, 0)))
+			o.SetDeletionTimestamp(new(metav1.Unix(1, 0)))
 		} else {
 			delete(c.objects, name)
 		}

@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/proto"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
@@ -150,7 +149,7 @@ func (c *core) addForeignVM(name string) {
 	u.SetName(name)
 	u.SetCreationTimestamp(metav1.Unix(0, 0))
 	u.SetLabels(map[string]string{topology.LabelClass: "small", topology.LabelMachine: name})
-	u.SetOwnerReferences([]metav1.OwnerReference{{Kind: "Other", Name: "other", UID: "other", Controller: ptr.To(true)}})
+	u.SetOwnerReferences([]metav1.OwnerReference{{Kind: "Other", Name: "other", UID: "other", Controller: new(true)}})
 	c.objects["foreign-"+name] = u
 }
 

@@ -10,7 +10,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/state"
@@ -105,7 +104,7 @@ func (c *core) publishState() {
 		objects.Machines = append(objects.Machines, &v1alpha1.TalosMachine{})
 		convert(m, objects.Machines[i])
 	}
-	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(ptr.To(objects.Summarize(c.clock.Now())))
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(new(objects.Summarize(c.clock.Now())))
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -167,7 +166,7 @@ func (c *core) tell(name, what string) error {
 	case "gone":
 		delete(c.objects, name)
 	case "deleted":
-		o.SetDeletionTimestamp(ptr.To(metav1.Unix(1, 0)))
+		o.SetDeletionTimestamp(new(metav1.Unix(1, 0)))
 	case "undeleted": // As in a cache that has not seen the deletion.
 		o.SetDeletionTimestamp(nil)
 	case "allowed":
@@ -185,7 +184,7 @@ func (c *core) tell(name, what string) error {
 	case "approved":
 		put(o, int64(len(value)), "status", "atProvider", "controlPlanes", "approved")
 	case "uid":
-		o.SetOwnerReferences([]metav1.OwnerReference{{Kind: "Other", Name: "other", UID: "other", Controller: ptr.To(true)}})
+		o.SetOwnerReferences([]metav1.OwnerReference{{Kind: "Other", Name: "other", UID: "other", Controller: new(true)}})
 	case "uncollected": // The garbage collector has removed the reference to the topology, and has not deleted the object yet.
 		o.SetDeletionTimestamp(nil)
 		o.SetOwnerReferences([]metav1.OwnerReference{{Kind: v1alpha1.TalosClusterKind, Name: "prod", UID: "earlier"}})

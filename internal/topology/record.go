@@ -81,11 +81,10 @@ func (in *Input) resourceOf(name string, s *structpb.Struct) (*Resource, error) 
 		r.kind() != kindOf(u.Object) || u.GetLabels()[topology.LabelTopology] != in.Owner.Base() {
 		return nil, untrustedError(u)
 	}
-	return &Resource{Record: r, Updated: r, Object: u.Object, VM: planner.VM{
+	return &Resource{Record: r, Updated: r, Object: u.Object,
 		Name: name, Class: r.Class, Pool: r.Pool, Role: r.Role, History: r.History, Created: u.GetCreationTimestamp().Time,
 		Deleting: meta.WasDeleted(u), InUse: u.GetLabels()[labelInUse] == "true", Controlled: controlledBy(u, in.Owner.UID),
-		Placement: r.Placement, Deleted: ptr.Deref(u.GetDeletionTimestamp(), metav1.Time{}).Time, IsOrphaned: isOrphaned(u.Object),
-	}}, nil
+		Placement: r.Placement, Deleted: ptr.Deref(u.GetDeletionTimestamp(), metav1.Time{}).Time, IsOrphaned: isOrphaned(u.Object)}, nil
 }
 
 func untrustedError(u *unstructured.Unstructured) error {
@@ -121,8 +120,8 @@ func classLabels(in *Input, r Record) map[string]string {
 // topology is being deleted, so these Usages alone keep the order then. Replaying the deletion avoids the garbage collector's backoff.
 func renderDependency(in *Input, name string, of *unstructured.Unstructured, r Record, byKind, byName string) *protection.Usage {
 	return &protection.Usage{
-		TypeMeta:   metav1.TypeMeta{APIVersion: protection.SchemeGroupVersion.String(), Kind: protection.UsageKind},
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: in.Owner.Namespace, Labels: classLabels(in, r)},
+		APIVersion: protection.SchemeGroupVersion.String(), Kind: protection.UsageKind,
+		Name: name, Namespace: in.Owner.Namespace, Labels: classLabels(in, r),
 		Spec: protection.UsageSpec{
 			Of: protection.NamespacedResource{
 				APIVersion: of.GetAPIVersion(), Kind: of.GetKind(), ResourceRef: &protection.NamespacedResourceRef{Name: of.GetName()},
@@ -130,7 +129,7 @@ func renderDependency(in *Input, name string, of *unstructured.Unstructured, r R
 			By: &protection.Resource{
 				APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: byKind, ResourceRef: &protection.ResourceRef{Name: byName},
 			},
-			ReplayDeletion: ptr.To(true),
+			ReplayDeletion: new(true),
 		},
 	}
 }
@@ -140,9 +139,9 @@ func renderKeptUsage(in *Input, seen *protection.Usage) *protection.Usage {
 	r := Record{Class: seen.GetLabels()[topology.LabelClass], Pool: seen.GetLabels()[topology.LabelPool]}
 
 	return &protection.Usage{
-		TypeMeta:   seen.TypeMeta,
-		ObjectMeta: metav1.ObjectMeta{Name: seen.GetName(), Namespace: in.Owner.Namespace, Labels: classLabels(in, r)},
-		Spec:       seen.Spec,
+		TypeMeta: seen.TypeMeta,
+		Name:     seen.GetName(), Namespace: in.Owner.Namespace, Labels: classLabels(in, r),
+		Spec: seen.Spec,
 	}
 }
 

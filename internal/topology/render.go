@@ -14,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/utils/ptr"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -79,12 +78,10 @@ func renderCluster(in *Input, p Plan) *v1alpha1.TalosCluster {
 	s := in.Spec
 	s.Endpoint = p.Endpoint.URL
 	return &v1alpha1.TalosCluster{
-		TypeMeta: metav1.TypeMeta{APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosClusterKind},
-		ObjectMeta: metav1.ObjectMeta{
-			Name: in.Owner.Base(), Namespace: in.Owner.Namespace,
-			Labels:      map[string]string{topology.LabelTopology: in.Owner.Base()},
-			Annotations: allowDeleteAnnotations(in.Owner.AllowDelete),
-		},
+		APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosClusterKind,
+		Name: in.Owner.Base(), Namespace: in.Owner.Namespace,
+		Labels:      map[string]string{topology.LabelTopology: in.Owner.Base()},
+		Annotations: allowDeleteAnnotations(in.Owner.AllowDelete),
 		Spec: v1alpha1.TalosClusterSpec{
 			ManagedResourceSpec: xpv2.ManagedResourceSpec{
 				ProviderConfigReference:          s.ProviderConfigRef,
@@ -135,12 +132,10 @@ func renderPlanned(in *Input, p Plan, m Planned) metav1.Object {
 // renderMachine returns the TalosMachine for a listed machine.
 func renderMachine(in *Input, p Planned, parameters v1alpha1.TalosMachineParameters) *v1alpha1.TalosMachine {
 	return &v1alpha1.TalosMachine{
-		TypeMeta: metav1.TypeMeta{APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosMachineKind},
-		ObjectMeta: metav1.ObjectMeta{
-			Name: machineName(in, p.Name), Namespace: in.Owner.Namespace,
-			Labels:      labels(in, p.Pool),
-			Annotations: allowDeleteAnnotations(p.Allow),
-		},
+		APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosMachineKind,
+		Name: machineName(in, p.Name), Namespace: in.Owner.Namespace,
+		Labels:      labels(in, p.Pool),
+		Annotations: allowDeleteAnnotations(p.Allow),
 		Spec: v1alpha1.TalosMachineSpec{
 			ManagedResourceSpec: xpv2.ManagedResourceSpec{ProviderConfigReference: in.Spec.ProviderConfigRef},
 			ForProvider:         parameters,
@@ -194,13 +189,11 @@ func renderConnectionSecret(in *Input) *corev1.Secret {
 		return nil
 	}
 	return &corev1.Secret{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: metav1.ObjectMeta{
-			Name: in.Owner.Base() + "-connection", Namespace: in.Owner.Namespace,
-			Labels: map[string]string{topology.LabelTopology: in.Owner.Base()},
-		},
-		Type: secretType,
-		Data: data,
+		APIVersion: "v1", Kind: "Secret",
+		Name: in.Owner.Base() + "-connection", Namespace: in.Owner.Namespace,
+		Labels: map[string]string{topology.LabelTopology: in.Owner.Base()},
+		Type:   secretType,
+		Data:   data,
 	}
 }
 
@@ -228,11 +221,11 @@ func renderUsages(in *Input, p Plan) map[string]object {
 	return map[string]object{
 		nameClaimGuard: {newUsage(in, o.Claim, o.ClaimAPIVersion, o.ClaimKind), claimSeen},
 		nameGuard: {&protection.ClusterUsage{
-			TypeMeta:   metav1.TypeMeta{APIVersion: protection.SchemeGroupVersion.String(), Kind: protection.ClusterUsageKind},
-			ObjectMeta: metav1.ObjectMeta{Name: o.Name + "-deletion-guard"},
+			APIVersion: protection.SchemeGroupVersion.String(), Kind: protection.ClusterUsageKind,
+			Name: o.Name + "-deletion-guard",
 			Spec: protection.ClusterUsageSpec{
 				Of:     protection.Resource{APIVersion: o.APIVersion, Kind: o.Kind, ResourceRef: &protection.ResourceRef{Name: o.Name}},
-				Reason: ptr.To(guardReason(in, o.ClaimKind, o.Claim)),
+				Reason: new(guardReason(in, o.ClaimKind, o.Claim)),
 			},
 		}, seen},
 	}
@@ -240,11 +233,11 @@ func renderUsages(in *Input, p Plan) map[string]object {
 
 func newUsage(in *Input, name, apiVersion, kind string) *protection.Usage {
 	return &protection.Usage{
-		TypeMeta:   metav1.TypeMeta{APIVersion: protection.SchemeGroupVersion.String(), Kind: protection.UsageKind},
-		ObjectMeta: metav1.ObjectMeta{Name: in.Owner.Base() + "-deletion-guard", Namespace: in.Owner.Namespace},
+		APIVersion: protection.SchemeGroupVersion.String(), Kind: protection.UsageKind,
+		Name: in.Owner.Base() + "-deletion-guard", Namespace: in.Owner.Namespace,
 		Spec: protection.UsageSpec{
 			Of:     protection.NamespacedResource{APIVersion: apiVersion, Kind: kind, ResourceRef: &protection.NamespacedResourceRef{Name: name}},
-			Reason: ptr.To(guardReason(in, kind, name)),
+			Reason: new(guardReason(in, kind, name)),
 		},
 	}
 }

@@ -276,13 +276,11 @@ func (in *Input) observeCluster(r *fnv1.Resource) error {
 		return err
 	}
 	in.Cluster = Cluster{
-		Cluster: planner.Cluster{
-			Exists: true, Deleting: meta.WasDeleted(c), Paused: meta.IsPaused(c), Approved: c.Status.AtProvider.ControlPlanes.Approved,
-			Bootstrapped: c.GetAnnotations()[v1alpha1.AnnotationBootstrapped] != "" || c.Status.AtProvider.BootstrappedBy != "",
-			Ready:        roster.ConditionOf(c, xpv2.TypeReady), Transitioning: roster.ConditionOf(c, v1alpha1.TypeTransitioning),
-			Removed: c.RemovedMachines(),
-		},
-		Synced: roster.ConditionOf(c, xpv2.TypeSynced), Connection: r.GetConnectionDetails(), Running: c.Status.AtProvider.Versions,
+		Exists: true, Deleting: meta.WasDeleted(c), Paused: meta.IsPaused(c), Approved: c.Status.AtProvider.ControlPlanes.Approved,
+		Bootstrapped: c.GetAnnotations()[v1alpha1.AnnotationBootstrapped] != "" || c.Status.AtProvider.BootstrappedBy != "",
+		Ready:        roster.ConditionOf(c, xpv2.TypeReady), Transitioning: roster.ConditionOf(c, v1alpha1.TypeTransitioning),
+		Removed: c.RemovedMachines(),
+		Synced:  roster.ConditionOf(c, xpv2.TypeSynced), Connection: r.GetConnectionDetails(), Running: c.Status.AtProvider.Versions,
 		Endpoint: c.Spec.ForProvider.Endpoint, Object: c, Spec: specOf(r.GetResource()), Orphaned: isOrphaned(r.GetResource().AsMap()),
 	}
 	in.Cluster.SelfManaged, in.Cluster.BackedUp = roster.ConditionOf(c, v1alpha1.TypeSelfManaged), roster.ConditionOf(c, v1alpha1.TypeBackedUp)

@@ -283,7 +283,7 @@ func (c *core) declare(text string, claim bool) error {
 		return out
 	}
 	c.xr.SetAnnotations(nil)
-	for _, line := range strings.Split(strings.TrimSpace(text), "\n") {
+	for line := range strings.SplitSeq(strings.TrimSpace(text), "\n") {
 		head, names, _ := strings.Cut(line, ":")
 		words := strings.Fields(head)
 		switch words[0] {
@@ -305,12 +305,12 @@ func (c *core) declare(text string, claim bool) error {
 		case "classes":
 			pools = declareClasses(spec, words[1:])
 		case "unapproved":
-			for _, name := range strings.Fields(names) {
+			for name := range strings.FieldsSeq(names) {
 				delete(machines[name], "approved")
 			}
 		case "removals":
 			removals := []any{}
-			for _, name := range strings.Fields(names) {
+			for name := range strings.FieldsSeq(names) {
 				removals = append(removals, name)
 			}
 			spec["removals"] = removals

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -18,7 +17,7 @@ func patchAs(t *testing.T, manager string, o client.Object, patch string) error 
 }
 
 func TestNamespaceDeletion(t *testing.T) {
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: newNamespace(t)}}
+	ns := &corev1.Namespace{Name: newNamespace(t)}
 	expectAdmitted(t, api.Delete(t.Context(), ns, client.DryRunAll))
 	create(t, newCluster(ns.Name, "prod", 1))
 	expectRefusal(t, api.Delete(t.Context(), ns), `has TalosCluster "prod"`)

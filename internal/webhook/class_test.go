@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
@@ -22,7 +21,7 @@ const compositionManager = "apiextensions.crossplane.io/composed/0123"
 
 // newClass returns a valid, approved class for one namespace. The class is named after the namespace.
 func newClass(namespace string, changes ...func(*v1alpha1.TalosMachineClassSpec)) *v1alpha1.TalosMachineClass {
-	c := &v1alpha1.TalosMachineClass{ObjectMeta: metav1.ObjectMeta{Name: namespace}, Spec: v1alpha1.TalosMachineClassSpec{
+	c := &v1alpha1.TalosMachineClass{Name: namespace, Spec: v1alpha1.TalosMachineClassSpec{
 		Approved: true, Namespaces: []string{namespace}, MaxMachines: 10, Install: v1alpha1.MachineInstall{Disk: "/dev/vda"},
 		VM: v1alpha1.ClassVM{
 			Template:      runtime.RawExtension{Raw: []byte(`{"apiVersion":"example.org/v1","kind":"VM","spec":{"image":"talos"}}`)},
@@ -41,8 +40,8 @@ func unapprovedClass(s *v1alpha1.TalosMachineClassSpec) { s.Approved = false }
 func withRule(t *testing.T, namespace, group, resource string, verbs ...string) client.Client {
 	t.Helper()
 	role := &rbacv1.ClusterRole{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: "user-"},
-		Rules:      []rbacv1.PolicyRule{{APIGroups: []string{group}, Resources: []string{resource}, Verbs: verbs}},
+		GenerateName: "user-",
+		Rules:        []rbacv1.PolicyRule{{APIGroups: []string{group}, Resources: []string{resource}, Verbs: verbs}},
 	}
 	create(t, role)
 	return bind(t, role.Name, namespace, role)
@@ -161,7 +160,7 @@ func inherited(namespace, name string) *unstructured.Unstructured {
 	u := newVM(namespace, name)
 	u.SetAnnotations(nil)
 	u.SetOwnerReferences(
-		[]metav1.OwnerReference{{APIVersion: "example.org/v1", Kind: "VM", Name: "vm", UID: "a-uid", Controller: ptr.To(true)}},
+		[]metav1.OwnerReference{{APIVersion: "example.org/v1", Kind: "VM", Name: "vm", UID: "a-uid", Controller: new(true)}},
 	)
 	return u
 }
@@ -205,8 +204,8 @@ func TestClassResourcesAreProtected(t *testing.T) {
 	t.Run("WithoutProvider", func(t *testing.T) {
 		withoutProvider(t)
 		role := &rbacv1.ClusterRole{
-			ObjectMeta: metav1.ObjectMeta{GenerateName: "user-"},
-			Rules:      []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"*"}, Verbs: []string{"*"}}},
+			GenerateName: "user-",
+			Rules:        []rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"*"}, Verbs: []string{"*"}}},
 		}
 		create(t, role)
 		bind(t, role.Name, ns, role)
@@ -240,7 +239,7 @@ func TestClassResourcesAreProtected(t *testing.T) {
 		expectRefusal(t, local.Patch(ctx, vm(), merge("%s", disguise)), "small")
 	})
 	t.Run("ClusterScoped", func(t *testing.T) {
-		o := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "test-", Labels: vm().GetLabels()}}
+		o := &corev1.Namespace{GenerateName: "test-", Labels: vm().GetLabels()}
 		expectAdmitted(t, withRule(t, "", "", "namespaces", "create").Create(ctx, o, dry))
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -13,7 +12,7 @@ import (
 // TestConfigMapPatchIsValidated checks that admission reads the current content of a ConfigMap, and only in the namespace of the object.
 func TestConfigMapPatchIsValidated(t *testing.T) {
 	ns, other := newNamespace(t), newNamespace(t)
-	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "patches"}, Data: map[string]string{"p": "machine: {}"}}
+	cm := &corev1.ConfigMap{Namespace: ns, Name: "patches", Data: map[string]string{"p": "machine: {}"}}
 	cluster := newCluster(ns, "prod", 3)
 	create(t, cm, cluster)
 	patch := v1alpha1.ConfigPatch{ConfigMapKeyRef: &v1alpha1.ConfigMapKeySelector{Name: cm.Name, Key: "p"}}

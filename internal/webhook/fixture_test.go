@@ -15,7 +15,6 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
@@ -147,14 +146,14 @@ func (s *webhookServer) start(ctx context.Context) error {
 // newNamespace is a namespace of the test's own.
 func newNamespace(t *testing.T) string {
 	t.Helper()
-	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "test-"}}
+	ns := &corev1.Namespace{GenerateName: "test-"}
 	create(t, ns)
 	return ns.GetName()
 }
 
 // newCluster is a TalosCluster that every rule accepts.
 func newCluster(namespace, name string, count int, changes ...func(*v1alpha1.TalosCluster)) *v1alpha1.TalosCluster {
-	c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	c := &v1alpha1.TalosCluster{Namespace: namespace, Name: name}
 	c.Spec.ForProvider = v1alpha1.TalosClusterParameters{
 		Endpoint:     "https://192.0.2.10:6443",
 		ControlPlane: v1alpha1.ControlPlaneParameters{Count: count},
@@ -172,7 +171,7 @@ var machines atomic.Uint32
 // newMachine is an approved control plane of the cluster "prod" that every rule accepts.
 func newMachine(namespace, name string, changes ...func(*v1alpha1.TalosMachine)) *v1alpha1.TalosMachine {
 	n := machines.Add(1)
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	m := &v1alpha1.TalosMachine{Namespace: namespace, Name: name}
 	m.Spec.ForProvider = v1alpha1.TalosMachineParameters{
 		ClusterRef: &v1alpha1.ClusterReference{Name: "prod"},
 		Role:       v1alpha1.RoleControlPlane,

@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -14,8 +13,8 @@ import (
 
 func newInventory(ns string, machines ...v1alpha1.InventoryMachine) *v1alpha1.TalosInventory {
 	return &v1alpha1.TalosInventory{
-		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosInventoryKind},
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "rack"}, Spec: v1alpha1.TalosInventorySpec{Machines: machines},
+		APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosInventoryKind,
+		Namespace: ns, Name: "rack", Spec: v1alpha1.TalosInventorySpec{Machines: machines},
 	}
 }
 
@@ -23,8 +22,8 @@ func newInventory(ns string, machines ...v1alpha1.InventoryMachine) *v1alpha1.Ta
 func mayStock(t *testing.T, user, ns string) {
 	t.Helper()
 	role := &rbacv1.ClusterRole{
-		ObjectMeta: metav1.ObjectMeta{GenerateName: "stock-"},
-		Rules:      []rbacv1.PolicyRule{{APIGroups: []string{v1alpha1.Group}, Resources: []string{"talosinventories"}, Verbs: []string{"*"}}},
+		GenerateName: "stock-",
+		Rules:        []rbacv1.PolicyRule{{APIGroups: []string{v1alpha1.Group}, Resources: []string{"talosinventories"}, Verbs: []string{"*"}}},
 	}
 	create(t, role)
 	bind(t, user, ns, role)

@@ -11,7 +11,6 @@ import (
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/webhook/admission"
@@ -57,12 +56,11 @@ func TestOperationSize(t *testing.T) {
 func TestTopologySize(t *testing.T) {
 	// withWorkers returns a topology whose workers inherit a patch of 8 KiB.
 	withWorkers := func(listed, taken int) []byte {
-		top := &topology.TalosTopology{ObjectMeta: metav1.ObjectMeta{Name: "prod"}}
+		top := &topology.TalosTopology{Name: "prod"}
 		top.Spec.Endpoint, top.Spec.Versions = "https://192.0.2.1:6443", v1alpha1.ClusterVersions{Talos: "v1.13.9", Kubernetes: "v1.35.4"}
-		pool := topology.Pool{Name: "a", Settings: topology.Settings{
+		pool := topology.Pool{Name: "a",
 			Install:       &v1alpha1.MachineInstall{Disk: "/dev/sda"},
-			ConfigPatches: []v1alpha1.ConfigPatch{{Inline: "machine: {}\n#" + strings.Repeat("x", 8<<10)}},
-		}}
+			ConfigPatches: []v1alpha1.ConfigPatch{{Inline: "machine: {}\n#" + strings.Repeat("x", 8<<10)}}}
 		for i := range listed {
 			pool.Machines = append(pool.Machines, topology.Machine{Name: fmt.Sprint("w-", i), Address: fmt.Sprintf("w-%d.example.org", i)})
 		}
@@ -103,7 +101,7 @@ func TestTopologySize(t *testing.T) {
 
 func TestUpdatesOfUnapprovedMachines(t *testing.T) {
 	victim := newMachine("victim", "cp-1")
-	policy := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	policy := &v1alpha1.ClusterProviderConfig{Name: "default"}
 	policy.Spec.MachinePolicy = &v1alpha1.MachinePolicy{Addresses: []string{"10.0.0.0/8"}}
 	reader := readerOf(t, victim, policy)
 	v := newMachineWebhook(indexOf(reader), reader, nil, validation.New(nil)).Validator
@@ -114,7 +112,7 @@ func TestUpdatesOfUnapprovedMachines(t *testing.T) {
 	duplicate := moveTo(victim.Spec.ForProvider.Address)
 	approve := func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Approved = true }
 	deleting := func(m *v1alpha1.TalosMachine) {
-		m.SetDeletionTimestamp(ptr.To(metav1.Unix(1, 0)))
+		m.SetDeletionTimestamp(new(metav1.Unix(1, 0)))
 		m.SetFinalizers([]string{"example.org/keep"})
 	}
 	for name, tc := range map[string]struct {

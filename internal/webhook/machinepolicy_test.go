@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -22,7 +21,7 @@ func TestMachinePolicy(t *testing.T) {
 	ns := newNamespace(t)
 	before := newMachine(ns, "before", unapproved)
 	create(t, before)
-	site := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "site"}}
+	site := &v1alpha1.ClusterProviderConfig{Name: "site"}
 	site.Spec.Credentials.Source = "None"
 	site.Spec.MachinePolicy = &v1alpha1.MachinePolicy{Addresses: []string{"198.51.100.0/24"}, Ports: []int32{50000}}
 	create(t, site)

@@ -14,7 +14,6 @@ import (
 	"github.com/cockroachdb/datadriven"
 	admissionv1 "k8s.io/api/admission/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -52,7 +51,7 @@ func TestAdmissionAgreesWithDiff(t *testing.T) {
 			t.Fatalf("%s: %v", d.Pos, err)
 		}
 		running, reader := before.Previous(key), fake.NewClientBuilder().WithScheme(api.Scheme()).WithObjects(&corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: "keys"}, Data: map[string][]byte{"patch": nil},
+			Namespace: key.Namespace, Name: "keys", Data: map[string][]byte{"patch": nil},
 		})
 		if running.Cluster != nil {
 			reader.WithObjects(running.Cluster.DeepCopy())

@@ -3,15 +3,13 @@ package webhook
 import (
 	"testing"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
 func newOperation(namespace, name string, machines ...string) *v1alpha1.TalosOperation {
 	return &v1alpha1.TalosOperation{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
+		Namespace: namespace, Name: name,
 		Spec: v1alpha1.TalosOperationSpec{
 			Kind: v1alpha1.OperationReboot, ClusterRef: v1alpha1.ClusterReference{Name: "prod"},
 			Targets: v1alpha1.OperationTargets{Machines: machines},

@@ -34,7 +34,7 @@ func TestExamplesAreAdmitted(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, document := range strings.Split(string(text), "\n---\n") {
+			for document := range strings.SplitSeq(string(text), "\n---\n") {
 				o := &unstructured.Unstructured{}
 				if err := yaml.Unmarshal([]byte(document), &o.Object); err != nil {
 					t.Fatal(err)

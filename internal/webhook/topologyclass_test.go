@@ -37,8 +37,8 @@ func classTopology(t *testing.T, namespace, name, changes string) *unstructured.
 func withVersionsAndParameters(s *v1alpha1.TalosMachineClassSpec) {
 	s.Versions = &v1alpha1.ClusterVersions{Talos: "v1.13.9", Kubernetes: "v1.35.4"}
 	s.Parameters = []v1alpha1.ClassParameter{
-		{Name: "cpus", Type: v1alpha1.ParameterInteger, Default: ptr.To(intstr.FromInt32(2)), Maximum: ptr.To[int32](8)},
-		{Name: "size", Type: v1alpha1.ParameterString, Default: ptr.To(intstr.FromString("small"))},
+		{Name: "cpus", Type: v1alpha1.ParameterInteger, Default: new(intstr.FromInt32(2)), Maximum: ptr.To[int32](8)},
+		{Name: "size", Type: v1alpha1.ParameterString, Default: new(intstr.FromString("small"))},
 	}
 	s.VM.Template.Raw = []byte(`{"apiVersion":"example.org/v1","kind":"VM","spec":{"disk":"${{'small': 10}[params.size]}"}}`)
 }
@@ -201,9 +201,8 @@ func TestTopologyWebhookReadsClasses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := &topologyValidator{configs: validation.New(nil), reader: tc.reader}
-			r := v.Handle(t.Context(), admission.Request{AdmissionRequest: admissionv1.AdmissionRequest{
-				Operation: admissionv1.Create, Object: runtime.RawExtension{Raw: raw},
-			}})
+			r := v.Handle(t.Context(), admission.Request{
+				Operation: admissionv1.Create, Object: runtime.RawExtension{Raw: raw}})
 			if got := strings.Join(r.Warnings, "\n"); !r.Allowed || (got == "") != (tc.warning == "") || !strings.Contains(got, tc.warning) {
 				t.Errorf("got %v with warnings %q, want an admitted request with the warning %q", r.Result, got, tc.warning)
 			}

@@ -50,7 +50,7 @@ func Build(ctx context.Context, o Options, p Package) (v1.ImageIndex, error) {
 
 func appendImage(index v1.ImageIndex, image v1.Image, arch string) v1.ImageIndex {
 	platform := &v1.Platform{OS: "linux", Architecture: arch}
-	return mutate.AppendManifests(index, mutate.IndexAddendum{Add: image, Descriptor: v1.Descriptor{Platform: platform}})
+	return mutate.AppendManifests(index, mutate.IndexAddendum{Add: image, Platform: platform})
 }
 
 // image builds the image for one architecture: the runtime with the compiled binaries, then the package and examples layers.

@@ -80,12 +80,12 @@ func TestExamplesInstallEveryPackage(t *testing.T) {
 func TestExamplePodsAreRestricted(t *testing.T) {
 	const crossplaneID = int64(2000)
 	wantPod := &corev1.PodSecurityContext{
-		RunAsNonRoot: ptr.To(true), RunAsUser: ptr.To(crossplaneID), RunAsGroup: ptr.To(crossplaneID),
+		RunAsNonRoot: new(true), RunAsUser: ptr.To(crossplaneID), RunAsGroup: ptr.To(crossplaneID),
 		FSGroup:        ptr.To(crossplaneID), // Without it, a new volume for snapshots is not writable.
 		SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 	}
 	wantContainer := &corev1.SecurityContext{
-		AllowPrivilegeEscalation: ptr.To(false), ReadOnlyRootFilesystem: ptr.To(true),
+		AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
 		Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 	}
 	for _, config := range examplesOf[pkgv1beta1.DeploymentRuntimeConfig](t, "DeploymentRuntimeConfig") {

@@ -11,7 +11,6 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -109,7 +108,7 @@ func (e *external) bootstrapTask(c *v1alpha1.TalosCluster, d step.Decision) task
 // bootstrapFromSnapshot creates an EtcdRestore operation that starts etcd from a snapshot. It never also bootstraps an empty etcd.
 func (e *external) bootstrapFromSnapshot(ctx context.Context, c *v1alpha1.TalosCluster) (managed.ExternalUpdate, error) {
 	op := &v1alpha1.TalosOperation{
-		ObjectMeta: metav1.ObjectMeta{Namespace: c.GetNamespace(), Name: c.RestoreOperationName()},
+		Namespace: c.GetNamespace(), Name: c.RestoreOperationName(),
 		Spec: v1alpha1.TalosOperationSpec{
 			Kind: v1alpha1.OperationRestore, ClusterRef: v1alpha1.ClusterReference{Name: c.GetName()},
 			Restore: &v1alpha1.RestoreParameters{ClusterID: meta.GetExternalName(c), Snapshot: c.Spec.ForProvider.RestoreFrom.Snapshot},
@@ -137,7 +136,7 @@ func (w clusterWorkflow) Next(f facts.Cluster) step.Decision { return w(f) }
 // runStep runs one step under the lock, and releases the lock in the same reconcile.
 func (e *external) runStep(ctx context.Context, c *v1alpha1.TalosCluster, purpose string, w disruption.Workflow) (step.Outcome, error) {
 	work := disruption.Work{
-		Cluster: name(c), By: holderOf(c), SingleStep: true, Inputs: act.Inputs{TalosCluster: c, Clients: e.access},
+		Cluster: name(c), By: holderOf(c), SingleStep: true, TalosCluster: c, Clients: e.access,
 		ConnectErr: errors.New("the cluster has no credentials"),
 	}
 	work.By.Purpose = purpose

@@ -10,7 +10,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -87,7 +86,7 @@ func TestBootstrapNotSent(t *testing.T) {
 			change: func(t *testing.T, w *world) {
 				m := w.Add("cp-4", true)
 				fourth := &v1alpha1.TalosMachine{
-					ObjectMeta: metav1.ObjectMeta{Namespace: testNamespace, Name: "cp-4", UID: "uid-cp-4"},
+					Namespace: testNamespace, Name: "cp-4", UID: "uid-cp-4",
 					Spec: v1alpha1.TalosMachineSpec{ForProvider: v1alpha1.TalosMachineParameters{
 						ClusterRef: &v1alpha1.ClusterReference{Name: testCluster}, Role: v1alpha1.RoleControlPlane, Approved: true,
 						Address: m.Address, UUID: m.UUID,
@@ -238,7 +237,7 @@ func TestBootstrapOutlivesReconcile(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	w.duringBootstrap = cancel
-	req := reconcile.Request{NamespacedName: types.NamespacedName{Namespace: testNamespace, Name: testCluster}}
+	req := reconcile.Request{Namespace: testNamespace, Name: testCluster}
 	_, _ = w.reconciler().Reconcile(ctx, req) // The status update fails after the context has ended.
 
 	type result struct {

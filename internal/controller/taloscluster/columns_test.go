@@ -12,7 +12,6 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
-	"github.com/maesh/provider-ichor/internal/decide/rollout"
 )
 
 // TestColumns has the API server's own code print what kubectl get talosclusters shows of etcd and of a rollout: a count that is not known
@@ -46,7 +45,7 @@ func TestColumns(t *testing.T) {
 				f := controlPlanes(3)
 				setObservation(c, f, healthOf(f), 3, nil)
 				c.Spec.ForProvider.Versions = v1alpha1.ClusterVersions{Talos: "v1.14.1", Kubernetes: "v1.36.0"}
-				c.Status.AtProvider.Rollout = rolloutStatus{Progress: rollout.Progress{Total: 3, Updated: 1}}.observation(c, testNow)
+				c.Status.AtProvider.Rollout = rolloutStatus{Total: 3, Updated: 1}.observation(c, testNow)
 			},
 			map[string]any{"UPDATED": "1/3", "TALOS": "v1.13.9 -> v1.14.1", "KUBERNETES": "v1.35.4 -> v1.36.0"},
 		},

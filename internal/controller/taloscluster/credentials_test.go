@@ -32,9 +32,7 @@ func TestCredentialsNeedRenewal(t *testing.T) {
 	others, _ := issued(t, 1, testNow)
 	with := func(key string, value []byte) map[string][]byte {
 		d := map[string][]byte{}
-		for k, v := range ours {
-			d[k] = v
-		}
+		maps.Copy(d, ours)
 		d[key] = value
 		return d
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
 	xpfake "github.com/crossplane/crossplane-runtime/v2/pkg/resource/fake"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
@@ -71,7 +70,7 @@ func newWorld(t *testing.T, c *v1alpha1.TalosCluster) *world {
 		m := w.Add(name, true)
 		m.Fault = func(string) (bool, error) { return w.bootstraps(m) }
 		objs = append(objs, &v1alpha1.TalosMachine{
-			ObjectMeta: metav1.ObjectMeta{Namespace: testNamespace, Name: name, UID: types.UID("uid-" + name)},
+			Namespace: testNamespace, Name: name, UID: types.UID("uid-" + name),
 			Spec: v1alpha1.TalosMachineSpec{
 				ManagedResourceSpec: xpv2.ManagedResourceSpec{ManagementPolicies: xpv2.ManagementPolicies{xpv2.ManagementActionAll}},
 				ForProvider: v1alpha1.TalosMachineParameters{
@@ -195,7 +194,7 @@ func (w *world) cluster(ctx context.Context) *v1alpha1.TalosCluster {
 func (w *world) pass(r reconcile.Reconciler) (reconcile.Result, error) {
 	w.clock.Step(15 * time.Second)
 	w.before = w.api.history.Writes()
-	req := reconcile.Request{NamespacedName: types.NamespacedName{Namespace: testNamespace, Name: testCluster}}
+	req := reconcile.Request{Namespace: testNamespace, Name: testCluster}
 	res, err := r.Reconcile(context.Background(), req)
 	if w.twin != nil {
 		_, _ = w.twin.Reconcile(context.Background(), req) // What failed is tried again.

@@ -10,7 +10,6 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -165,7 +164,7 @@ func TestApprovedControlPlanesAreCountedUncached(t *testing.T) {
 	e := w.external(w.surveyor())
 	e.kube = newWorld(t, newCluster()).api // the cache
 	w.Add("cp-4", true)
-	fourth := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: testNamespace, Name: "cp-4", UID: "uid-cp-4"}}
+	fourth := &v1alpha1.TalosMachine{Namespace: testNamespace, Name: "cp-4", UID: "uid-cp-4"}
 	fourth.Spec.ForProvider = v1alpha1.TalosMachineParameters{
 		ClusterRef: &v1alpha1.ClusterReference{Name: testCluster}, Role: v1alpha1.RoleControlPlane, Approved: true, Address: "192.0.2.4",
 	}

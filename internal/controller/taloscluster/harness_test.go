@@ -44,7 +44,7 @@ var testNow = time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
 // newCluster returns a declared TalosCluster, as changed by the given functions.
 func newCluster(changes ...func(*v1alpha1.TalosCluster)) *v1alpha1.TalosCluster {
 	c := &v1alpha1.TalosCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: testNamespace, Name: testCluster, UID: testUID, Generation: 1},
+		Namespace: testNamespace, Name: testCluster, UID: testUID, Generation: 1,
 		Spec: v1alpha1.TalosClusterSpec{
 			ManagedResourceSpec: xpv2.ManagedResourceSpec{
 				ManagementPolicies:               xpv2.ManagementPolicies{xpv2.ManagementActionAll},
@@ -134,16 +134,14 @@ func bundle(t *testing.T, i int) (data []byte, id string) {
 // pkiSecret returns the PKI Secret of the test cluster with the given bundle, as changed by the given functions.
 func pkiSecret(data []byte, changes ...func(*corev1.Secret)) *corev1.Secret {
 	s := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: testNamespace,
-			Name:      connect.PKISecretName(testCluster),
-			Labels:    map[string]string{v1alpha1.LabelCluster: testCluster},
-			Annotations: map[string]string{
-				v1alpha1.AnnotationClusterUID: string(testUID), v1alpha1.AnnotationTalosContract: testTalos, v1alpha1.AnnotationEndpoints: testEndpoint,
-			},
-			Finalizers: []string{v1alpha1.FinalizerPKI},
+		Namespace: testNamespace,
+		Name:      connect.PKISecretName(testCluster),
+		Labels:    map[string]string{v1alpha1.LabelCluster: testCluster},
+		Annotations: map[string]string{
+			v1alpha1.AnnotationClusterUID: string(testUID), v1alpha1.AnnotationTalosContract: testTalos, v1alpha1.AnnotationEndpoints: testEndpoint,
 		},
-		Data: map[string][]byte{connect.PKISecretKey: data},
+		Finalizers: []string{v1alpha1.FinalizerPKI},
+		Data:       map[string][]byte{connect.PKISecretKey: data},
 	}
 	for _, change := range changes {
 		change(s)
@@ -156,7 +154,7 @@ func noted(key, value string) func(*corev1.Secret) {
 }
 
 func secret(name, key string, data []byte) *corev1.Secret {
-	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: testNamespace, Name: name}, Data: map[string][]byte{key: data}}
+	return &corev1.Secret{Namespace: testNamespace, Name: name, Data: map[string][]byte{key: data}}
 }
 
 // writes are the writes that reached an API server, in order, as "verb Kind/name".

@@ -109,7 +109,7 @@ func (j credentialsJob) pendingWrites(ctx context.Context, c *v1alpha1.TalosClus
 	var names []string
 	var writes []secretWrite
 	for _, name := range slices.Sorted(maps.Keys(desired)) {
-		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: c.GetNamespace(), Name: name}}
+		s := &corev1.Secret{Namespace: c.GetNamespace(), Name: name}
 		if err := j.uncached.Get(ctx, client.ObjectKeyFromObject(s), s); client.IgnoreNotFound(err) != nil {
 			return nil, nil, fmt.Errorf("cannot read Secret %q: %w", name, err)
 		}

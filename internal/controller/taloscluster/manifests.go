@@ -13,7 +13,6 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -86,7 +85,7 @@ func (j manifestsJob) apply(ctx context.Context, c *v1alpha1.TalosCluster) (time
 	if err != nil {
 		return 0, reportAttempt(c, v1alpha1.TypeManifestsApplied, j.clock, err)
 	}
-	work := disruption.Work{Cluster: name(c), By: manifestsHolder(c), SingleStep: true, Inputs: act.Inputs{TalosCluster: c, Clients: clients}}
+	work := disruption.Work{Cluster: name(c), By: manifestsHolder(c), SingleStep: true, TalosCluster: c, Clients: clients}
 	work.OnKeptEdit = func(what string) {
 		j.record.Event(c, event.Normal("KeptEdit", "Kept the edited "+what+". Compare it with the new default: talosctl get manifests -o yaml"))
 	}

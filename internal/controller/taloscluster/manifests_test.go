@@ -77,8 +77,8 @@ func TestManifests(t *testing.T) {
 			seen: running(func(f *facts.Cluster) {
 				f.Machines = append(f.Machines, facts.Machine{
 					Name: "w-1", Role: facts.Worker, Node: facts.Of(facts.Node{Exists: true}),
-					Declared: facts.Declared{Approved: true},
-					Recorded: facts.Recorded{Joined: "uuid-w-1", Config: facts.Config{Pending: true}},
+					Approved: true,
+					Joined:   "uuid-w-1", Config: facts.Config{Pending: true},
 				})
 			}),
 		},
@@ -108,7 +108,7 @@ func TestManifests(t *testing.T) {
 			if tc.fresh != nil {
 				tc.fresh(&fresh)
 			}
-			e, a := w.external(&surveys{fresh: fresh}, cacheOf(tc.seen)), &carrier{clients: clients{w: w}, err: errors.Join(tc.err, tc.pods)}
+			e, a := w.external(&surveys{fresh: fresh}, cacheOf(tc.seen)), &carrier{w: w, err: errors.Join(tc.err, tc.pods)}
 			j := manifestsJob{kube: w.api, cache: e.cache, locks: e.locks, runner: e.runner, clock: w.clock, record: e.record}
 			j.open = func(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Clients, error) { return a, nil }
 			c := w.cluster(t.Context())

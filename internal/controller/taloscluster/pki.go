@@ -10,7 +10,6 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
@@ -116,15 +115,14 @@ func (k *pkiStore) create(ctx context.Context, c *v1alpha1.TalosCluster) (*clust
 	if err := checkNoPreviousPKI(c); err != nil {
 		return nil, err
 	}
-	s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{
+	s := &corev1.Secret{
 		Namespace: c.GetNamespace(),
 		Name:      connect.PKISecretName(c.GetName()),
 		Labels:    map[string]string{v1alpha1.LabelCluster: c.GetName()},
 		Annotations: map[string]string{
 			v1alpha1.AnnotationClusterUID: string(c.GetUID()), v1alpha1.AnnotationEndpoints: c.Spec.ForProvider.Endpoint,
 		},
-		Finalizers: []string{v1alpha1.FinalizerPKI},
-	}}
+		Finalizers: []string{v1alpha1.FinalizerPKI}}
 	data, err := k.newBundleData(ctx, c, s)
 	if err != nil {
 		return nil, err

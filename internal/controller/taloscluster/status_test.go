@@ -34,8 +34,8 @@ func controlPlanes(n int, changes ...func(*facts.Cluster)) facts.Cluster {
 			ID: id, Name: "cp-" + string(rune('1'+i)), Role: facts.ControlPlane,
 			Live:     facts.Of(facts.Live{Mode: facts.Configured, TalosVersion: facts.Of(testTalos), Member: facts.Of(members[i].ID)}),
 			Node:     facts.Of(facts.Node{Exists: true, KubeletVersion: "v1.35.4"}),
-			Declared: facts.Declared{Approved: true, Address: "192.0.2.1" + string(rune('1'+i))},
-			Recorded: facts.Recorded{Config: facts.Config{Contract: "v1.12"}},
+			Approved: true, Address: "192.0.2.1" + string(rune('1'+i)),
+			Config: facts.Config{Contract: "v1.12"},
 		})
 		f.Etcd.Views = append(f.Etcd.Views, facts.View{
 			Machine: id, Self: members[i].ID, Members: facts.Of(members), Leader: members[0].ID, Term: 2, Healthy: facts.Of(true),
@@ -452,7 +452,7 @@ func TestClusterMetricsReportUnreachableEtcd(t *testing.T) {
 		"OnlyOneAndDown": {cluster: controlPlanes(1, allDown), want: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Name: name}}
+			c := &v1alpha1.TalosCluster{Name: name}
 			defer metrics.Forget(c.GetNamespace(), c.GetName())
 			recordClusterMetrics(c, healthOf(tc.cluster), nil, testNow)
 			var got []float64

@@ -43,8 +43,8 @@ func (l *freeLocks) Release(_ context.Context, _ types.NamespacedName, h cluster
 
 func machineFacts(name string, role facts.Role, approved, removed bool) facts.Machine {
 	return facts.Machine{
-		ID: facts.MachineID(name), Name: name, Role: role, Declared: facts.Declared{Approved: approved},
-		Recorded: facts.Recorded{Removed: removed},
+		ID: facts.MachineID(name), Name: name, Role: role, Approved: approved,
+		Removed: removed,
 	}
 }
 

@@ -31,14 +31,14 @@ func TestStartingClusterIsPolledBriefly(t *testing.T) {
 	} {
 		e := &external{clock: kit.FakeClock(), hints: requeue.NewHints(0)}
 		now := e.clock.Now()
-		c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(now.Add(-tc.age))}}
+		c := &v1alpha1.TalosCluster{CreationTimestamp: metav1.NewTime(now.Add(-tc.age))}
 		if tc.ready {
 			c.SetConditions(xpv2.Available())
 			c.Status.AtProvider.ControlPlanes.HealthyVoters = intstr.FromInt(1)
 		}
 		f := facts.Cluster{TakenAt: now, Machines: []facts.Machine{{
-			Role: facts.ControlPlane, Declared: facts.Declared{Approved: true},
-			Recorded: facts.Recorded{Install: facts.Install{Phase: facts.Booting, Since: now.Add(-tc.installAge)}},
+			Role: facts.ControlPlane, Approved: true,
+			Install: facts.Install{Phase: facts.Booting, Since: now.Add(-tc.installAge)},
 		}}}
 		got, err := requeue.Wrap(reconcile.Func(func(context.Context, reconcile.Request) (reconcile.Result, error) {
 			e.pollIfStarting(c, f, tc.approved)
@@ -61,7 +61,7 @@ func TestTransitionSeesTheEventOfItsReconcile(t *testing.T) {
 		}
 		if err := w.api.Delete(
 			t.Context(),
-			&v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: testNamespace, Name: name}},
+			&v1alpha1.TalosMachine{Namespace: testNamespace, Name: name},
 		); err != nil {
 			t.Fatal(err)
 		}

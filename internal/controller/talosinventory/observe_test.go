@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -79,7 +78,7 @@ func newReconciler(t *testing.T, machines map[string]blank, objects ...client.Ob
 }
 
 func declared(name, address, uuid string) *v1alpha1.TalosMachine {
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: "other", Name: name}}
+	m := &v1alpha1.TalosMachine{Namespace: "other", Name: name}
 	m.Spec.ForProvider.Address, m.Spec.ForProvider.UUID, m.Spec.ForProvider.Approved = address, uuid, true
 	return m
 }
@@ -91,7 +90,7 @@ func unapproved(namespace, address string) *v1alpha1.TalosMachine {
 }
 
 func TestObserveMachines(t *testing.T) {
-	site := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	site := &v1alpha1.ClusterProviderConfig{Name: "default"}
 	site.Spec.MachinePolicy = &v1alpha1.MachinePolicy{Addresses: []string{"192.0.2.0/24"}}
 	at := func(address string) v1alpha1.InventoryMachine {
 		return v1alpha1.InventoryMachine{Address: address, Approved: true}
@@ -246,7 +245,7 @@ func TestObserveMachines(t *testing.T) {
 
 // TestIdleInventoryCausesNoWrites: each write wakes whoever watches.
 func TestIdleInventoryCausesNoWrites(t *testing.T) {
-	inventory := &v1alpha1.TalosInventory{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "rack"}}
+	inventory := &v1alpha1.TalosInventory{Namespace: "default", Name: "rack"}
 	inventory.Spec.Machines = []v1alpha1.InventoryMachine{
 		{Name: "m-1", Address: "192.0.2.1", Approved: true},
 		{Name: "m-2", Address: "192.0.2.2"},

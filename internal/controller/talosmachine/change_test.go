@@ -15,7 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	clienttesting "k8s.io/client-go/testing"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -29,7 +28,7 @@ func (b *bench) patchAll(value string) {
 	b.t.Helper()
 	b.editCluster(func(c *v1alpha1.TalosCluster) {
 		c.Spec.ForProvider.ConfigPatches = []v1alpha1.ClusterConfigPatch{{
-			Scope: v1alpha1.PatchScopeAll, ConfigPatch: v1alpha1.ConfigPatch{Inline: "machine:\n  sysctls:\n    vm.swappiness: \"" + value + "\""},
+			Scope: v1alpha1.PatchScopeAll, Inline: "machine:\n  sysctls:\n    vm.swappiness: \"" + value + "\"",
 		}}
 	})
 }
@@ -94,7 +93,7 @@ func TestWorkersAreChangedConcurrently(t *testing.T) {
 	all := []string{"cp-1", "w-1", "w-2", "w-3", "w-4", "w-5", "w-6"}
 	b := newConfigured(t, all[:1], all[1:])
 	c := b.cluster()
-	c.Spec.ForProvider.Rollout.MaxUnavailable = ptr.To(intstr.FromString("50%"))
+	c.Spec.ForProvider.Rollout.MaxUnavailable = new(intstr.FromString("50%"))
 	b.must(b.mgmt.Update(t.Context(), c))
 	b.patchAll("17")
 	most := 0
@@ -119,7 +118,7 @@ func TestLowerMaxUnavailableAppliesImmediately(t *testing.T) {
 	b := newConfigured(t, four[:1], []string{"w-1", "w-2", "w-3"})
 	limit := func(n int32) {
 		b.editCluster(func(c *v1alpha1.TalosCluster) {
-			c.Spec.ForProvider.Rollout.MaxUnavailable = ptr.To(intstr.FromInt32(n))
+			c.Spec.ForProvider.Rollout.MaxUnavailable = new(intstr.FromInt32(n))
 		})
 	}
 	limit(3)
@@ -150,7 +149,7 @@ func TestSurveysAreShared(t *testing.T) {
 	}
 	b := newConfigured(t, all[:1], all[1:])
 	b.editCluster(func(c *v1alpha1.TalosCluster) {
-		c.Spec.ForProvider.Rollout.MaxUnavailable = ptr.To(intstr.FromInt32(workers / 2))
+		c.Spec.ForProvider.Rollout.MaxUnavailable = new(intstr.FromInt32(workers / 2))
 	})
 	b.patchAll("17")
 	b.passUntil("cp-1", func() bool {
@@ -164,7 +163,7 @@ func TestSurveysAreShared(t *testing.T) {
 	rounds := 0
 	for ; rounds < maxPasses && (!slices.Equal(b.has("17"), all) || b.lockHolder() != nil); rounds++ {
 		for _, name := range all { // In the same moment, as many workers of one provider do.
-			req := reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: name}}
+			req := reconcile.Request{Namespace: namespace, Name: name}
 			if _, err := b.reconciler.Reconcile(t.Context(), req); err != nil {
 				t.Fatal(err)
 			}

@@ -494,7 +494,7 @@ func TestSecretPatch(t *testing.T) {
 	b := newConfigured(t, four[:1], []string{"w-1"})
 	b.change("w-1", func(m *v1alpha1.TalosMachine) {
 		m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{
-			{SecretKeyRef: &xpv2.LocalSecretKeySelector{LocalSecretReference: xpv2.LocalSecretReference{Name: "patch"}, Key: "p"}},
+			{SecretKeyRef: &xpv2.LocalSecretKeySelector{Name: "patch", Key: "p"}},
 		}
 	})
 	b.pass("w-1")
@@ -503,7 +503,7 @@ func TestSecretPatch(t *testing.T) {
 	}
 	const secret = "s3cr3t-value"
 	b.must(b.mgmt.Create(context.Background(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "patch"},
+		Namespace: namespace, Name: "patch",
 		Data: map[string][]byte{"p": []byte("machine:\n  registries:\n    config:\n      r.example.org:\n        auth:\n          " +
 			"password: " + secret)},
 	}))

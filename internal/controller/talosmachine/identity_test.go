@@ -56,7 +56,7 @@ func (p process) look(name string, times int) {
 	for range times {
 		_, _ = p.reconciler.Reconcile(
 			context.Background(),
-			reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: name}},
+			reconcile.Request{Namespace: namespace, Name: name},
 		)
 	}
 }
@@ -167,7 +167,7 @@ func TestMachineWithoutClusterKeepsItsIdentity(t *testing.T) {
 	first.ObjectMeta = metav1.ObjectMeta{Namespace: "other", Name: "first", UID: "first"}
 	b.must(b.mgmt.Create(t.Context(), first))
 	for range 3 {
-		_, _ = b.reconciler.Reconcile(t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: "other", Name: "first"}})
+		_, _ = b.reconciler.Reconcile(t.Context(), reconcile.Request{Namespace: "other", Name: "first"})
 	}
 	for range 4 {
 		b.pass("w-2")

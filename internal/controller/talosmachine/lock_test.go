@@ -20,7 +20,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	clienttesting "k8s.io/client-go/testing"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -151,11 +150,9 @@ func (s siege) letGo() {
 func (s siege) drainsForLong() (end func()) {
 	s.t.Helper()
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "apps", Name: "slow", DeletionTimestamp: ptr.To(metav1.Now()), Finalizers: []string{"example.org/slow"},
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "StatefulSet", Name: "slow", Controller: ptr.To(true)}},
-		},
-		Spec: corev1.PodSpec{NodeName: "cp-4"},
+		Namespace: "apps", Name: "slow", DeletionTimestamp: new(metav1.Now()), Finalizers: []string{"example.org/slow"},
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "StatefulSet", Name: "slow", Controller: new(true)}},
+		Spec:            corev1.PodSpec{NodeName: "cp-4"},
 	}
 	s.must(s.Kube.Tracker().Add(pod))
 	s.remove("cp-4")
@@ -291,7 +288,7 @@ func kubernetesDownInALeave(s siege) {
 // lease of the cluster, to be created if it has no version yet.
 func (s siege) lease() *coordinationv1.Lease {
 	s.t.Helper()
-	l := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterlock.LeaseName(clusterName)}}
+	l := &coordinationv1.Lease{Namespace: namespace, Name: clusterlock.LeaseName(clusterName)}
 	s.must(client.IgnoreNotFound(s.mgmt.Get(context.Background(), client.ObjectKeyFromObject(l), l)))
 	return l
 }
@@ -304,7 +301,7 @@ func (s siege) steal(forGood bool) {
 	if l.ResourceVersion == "" {
 		s.must(s.mgmt.Create(ctx, l))
 	}
-	l.Annotations, l.Spec.HolderIdentity = nil, ptr.To("somebody")
+	l.Annotations, l.Spec.HolderIdentity = nil, new("somebody")
 	if forGood {
 		l.Annotations = map[string]string{"clusterlock.ichor.maesh.dev/irreversible": "true"}
 	}

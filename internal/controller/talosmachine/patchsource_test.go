@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -27,15 +26,14 @@ func TestConfigMapPatchWithVariables(t *testing.T) {
 	names := []string{"cp-1", "w-1"}
 	b := newConfigured(t, names[:1], names[1:])
 	b.editCluster(func(c *v1alpha1.TalosCluster) {
-		c.Spec.ForProvider.ConfigPatches = []v1alpha1.ClusterConfigPatch{{ConfigPatch: v1alpha1.ConfigPatch{
-			ConfigMapKeyRef: &v1alpha1.ConfigMapKeySelector{Name: "patches", Key: "all"}, Substitute: true,
-		}}}
+		c.Spec.ForProvider.ConfigPatches = []v1alpha1.ClusterConfigPatch{{
+			ConfigMapKeyRef: &v1alpha1.ConfigMapKeySelector{Name: "patches", Key: "all"}, Substitute: true}}
 	})
 	const patch = "machine:\n  sysctls:\n    vm.swappiness: ${level}"
-	foreign := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "other", Name: "patches"}, Data: map[string]string{"all": patch}}
+	foreign := &corev1.ConfigMap{Namespace: "other", Name: "patches", Data: map[string]string{"all": patch}}
 	b.must(b.mgmt.Create(t.Context(), foreign))
 	b.wantConfigMessage("cp-1", `cannot get ConfigMap "patches"`)
-	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "patches"}}
+	cm := &corev1.ConfigMap{Namespace: namespace, Name: "patches"}
 	b.must(b.mgmt.Create(t.Context(), cm))
 	b.wantConfigMessage("cp-1", `key "all" does not exist in ConfigMap "patches"`)
 	cm.Data = foreign.Data

@@ -113,12 +113,10 @@ func newBench(t *testing.T, declared int, controlPlanes, workers []string) *benc
 	b := &bench{Cluster: fakecluster.New(t), t: t, history: lagging.NewHistory(), clock: kit.FakeClock(), life: "uid-"}
 	b.mgmt = kit.FakeManagement(t, b.counting())
 	b.must(b.mgmt.Create(context.Background(), &v1alpha1.TalosCluster{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: clusterName, UID: "cluster",
-			Finalizers: []string{v1alpha1.FinalizerCluster},
-			Annotations: map[string]string{
-				v1alpha1.AnnotationBootstrapped: "00000000-0000-4000-8000-000000000001", v1alpha1.AnnotationFormat: migrate.Format,
-			},
+		Namespace: namespace, Name: clusterName, UID: "cluster",
+		Finalizers: []string{v1alpha1.FinalizerCluster},
+		Annotations: map[string]string{
+			v1alpha1.AnnotationBootstrapped: "00000000-0000-4000-8000-000000000001", v1alpha1.AnnotationFormat: migrate.Format,
 		},
 		Spec: v1alpha1.TalosClusterSpec{
 			ManagedResourceSpec: xpv2.ManagedResourceSpec{ManagementPolicies: xpv2.ManagementPolicies{xpv2.ManagementActionAll}},
@@ -157,11 +155,9 @@ func (b *bench) must(err error) {
 func (b *bench) declare(x *fakecluster.Machine, role v1alpha1.MachineRole) {
 	b.t.Helper()
 	b.must(b.mgmt.Create(context.Background(), &v1alpha1.TalosMachine{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: x.Name, UID: types.UID("uid-" + x.Name),
-			Finalizers:  []string{v1alpha1.FinalizerMachine},
-			Annotations: map[string]string{meta.AnnotationKeyExternalName: x.UUID, v1alpha1.AnnotationJoined: x.UUID},
-		},
+		Namespace: namespace, Name: x.Name, UID: types.UID("uid-" + x.Name),
+		Finalizers:  []string{v1alpha1.FinalizerMachine},
+		Annotations: map[string]string{meta.AnnotationKeyExternalName: x.UUID, v1alpha1.AnnotationJoined: x.UUID},
 		Spec: v1alpha1.TalosMachineSpec{
 			ManagedResourceSpec: xpv2.ManagedResourceSpec{ManagementPolicies: xpv2.ManagementPolicies{xpv2.ManagementActionAll}},
 			ForProvider: v1alpha1.TalosMachineParameters{
@@ -321,7 +317,7 @@ func (b *bench) newProcess() process {
 		p.cache = lagging.New(b.mgmt, b.history, b.before, &v1alpha1.TalosMachine{}, &v1alpha1.TalosCluster{})
 		cached = p.cache
 	}
-	p.survey = survey.NewWith(b.mgmt, &awaited{Unindexed: kit.Unindexed{Reader: cached}, server: b.mgmt}, b.Access(), b.clock)
+	p.survey = survey.NewWith(b.mgmt, &awaited{Reader: cached, server: b.mgmt}, b.Access(), b.clock)
 	p.survey.Maintenance = b.Access().Maintenance
 	hints := requeue.NewHints(0)
 	leases := clusterlock.New(cached, b.mgmt, b.clock)
@@ -329,17 +325,15 @@ func (b *bench) newProcess() process {
 	locks := disruption.NewLocker(leases, b.mgmt)
 	actor := act.New(cached, b.clock, p.background)
 	p.conn = &connector{
-		parts: parts{
-			kube: cached, reader: b.mgmt, survey: p.survey, cache: p.survey.Cache(),
-			locks:   locks,
-			runner:  disruption.NewRunner(locks, p.survey, p.survey.Cache(), actor),
-			actor:   actor,
-			hints:   hints,
-			marker:  &marker{record: &b.output, clock: b.clock},
-			watches: watch.New(nil, noInformers{}, b.clock, idle.New(b.clock, time.Minute)),
-			drift:   &drift.Detector{Clock: b.clock, Settle: 2 * pass, TryFor: tryIntervals * pass},
-		},
-		usage: nopTracker{},
+		kube: cached, reader: b.mgmt, survey: p.survey, cache: p.survey.Cache(),
+		locks:   locks,
+		runner:  disruption.NewRunner(locks, p.survey, p.survey.Cache(), actor),
+		actor:   actor,
+		hints:   hints,
+		marker:  &marker{record: &b.output, clock: b.clock},
+		watches: watch.New(nil, noInformers{}, b.clock, idle.New(b.clock, time.Minute)),
+		drift:   &drift.Detector{Clock: b.clock, Settle: 2 * pass, TryFor: tryIntervals * pass},
+		usage:   nopTracker{},
 		openCluster: func(context.Context, *v1alpha1.TalosCluster, bool) (wiring.Clients, error) {
 			return clusterClients{b, p.survey}, nil
 		},
@@ -368,7 +362,7 @@ func (b *bench) holderGone(ctx context.Context, ns string, h clusterlock.Holder)
 func (b *bench) pass(name string) reconcile.Result {
 	b.t.Helper()
 	b.before = b.history.Writes()
-	req := reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: name}}
+	req := reconcile.Request{Namespace: namespace, Name: name}
 	res, _ := b.reconciler.Reconcile(context.Background(), req)
 	if b.Machine(name).Leaving == nil {
 		b.quiet(name, b.background)

@@ -8,7 +8,6 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -131,8 +130,8 @@ func TestEtcdServiceStateComesFromCache(t *testing.T) {
 	before := facts.Live{Stage: "booting", EtcdService: facts.Of("Failed"), EtcdLastEvent: "no space"}
 	f := facts.Cluster{Machines: []facts.Machine{{ID: "uid-cp-4", Live: facts.Of(before)}}}
 	now := facts.Live{Stage: "running", EtcdService: facts.Unknown[string]("the machine was not queried")}
-	mg := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{UID: "uid-cp-4"}}
-	m, _ := (&external{parts: parts{cache: &survey.Cache{}}}).withLiveState(f, mg, now).Machine("uid-cp-4")
+	mg := &v1alpha1.TalosMachine{UID: "uid-cp-4"}
+	m, _ := (&external{cache: &survey.Cache{}}).withLiveState(f, mg, now).Machine("uid-cp-4")
 	got, _ := m.Live.Get()
 	if got.Stage != "running" || !facts.Is(got.EtcdService, "Failed") || got.EtcdLastEvent != "no space" {
 		t.Errorf("now(...): got stage %q, and a service in state %+v that says %q", got.Stage, got.EtcdService, got.EtcdLastEvent)

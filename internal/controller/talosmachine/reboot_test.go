@@ -13,7 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	clienttesting "k8s.io/client-go/testing"
-	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -271,7 +270,7 @@ func (b *bench) stealDuringSurvey() {
 		key := types.NamespacedName{Namespace: namespace, Name: clusterlock.LeaseName(clusterName)}
 		l := &coordinationv1.Lease{}
 		b.must(b.mgmt.Get(ctx, key, l))
-		l.Spec.HolderIdentity = ptr.To("TalosMachine/somebody-else")
+		l.Spec.HolderIdentity = new("TalosMachine/somebody-else")
 		b.must(b.mgmt.Update(ctx, l))
 		return false, nil, nil
 	})

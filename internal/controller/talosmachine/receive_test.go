@@ -8,7 +8,6 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -18,7 +17,7 @@ import (
 // allowOnly has the site allow machines in a range only. No machine refers to the object that says so.
 func (b *bench) allowOnly(cidr string) {
 	b.t.Helper()
-	p := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "site"}}
+	p := &v1alpha1.ClusterProviderConfig{Name: "site"}
 	p.Spec.MachinePolicy = &v1alpha1.MachinePolicy{Addresses: []string{cidr}}
 	b.must(b.mgmt.Create(context.Background(), p))
 	b.forget()
@@ -69,7 +68,7 @@ func TestPolicyAppliesToExistingMachine(t *testing.T) {
 			if h := b.lockHolder(); h != nil {
 				t.Errorf("the lock is kept by %v", h)
 			}
-			b.must(b.mgmt.Delete(context.Background(), &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "site"}}))
+			b.must(b.mgmt.Delete(context.Background(), &v1alpha1.ClusterProviderConfig{Name: "site"}))
 			for range 4 {
 				b.pass("w-1")
 			}

@@ -9,7 +9,6 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
 
@@ -108,7 +107,7 @@ func (b *bench) rejoins(name string) {
 func TestMachineRecreatedAfterRemoval(t *testing.T) {
 	b, x := newSeen(t)
 	index := cache.NewIndexer(cache.MetaNamespaceKeyFunc, survey.NodeIndexers())
-	old := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "w-0"}}
+	old := &corev1.Node{Name: "w-0"}
 	old.Status.NodeInfo.SystemUUID = x.UUID
 	old.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: x.Address}}
 	b.must(index.Add(old))

@@ -20,7 +20,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	clienttesting "k8s.io/client-go/testing"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -504,15 +503,13 @@ func TestFailingEtcdLeaveIsReported(t *testing.T) {
 func (b *bench) tightenBudget(node string) (relax func()) {
 	b.t.Helper()
 	b.must(b.Kube.Tracker().Add(&policyv1.PodDisruptionBudget{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "apps", Name: "tight"},
-		Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{}},
+		Namespace: "apps", Name: "tight",
+		Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{}},
 	}))
 	b.must(b.Kube.Tracker().Add(&corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "apps", Name: "db-0",
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "StatefulSet", Name: "db", Controller: ptr.To(true)}},
-		},
-		Spec: corev1.PodSpec{NodeName: node},
+		Namespace: "apps", Name: "db-0",
+		OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "StatefulSet", Name: "db", Controller: new(true)}},
+		Spec:            corev1.PodSpec{NodeName: node},
 	}))
 	tight := true
 	b.Kube.PrependReactor("create", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -22,13 +21,12 @@ func (b *bench) restore() {
 	b.life = "restored-"
 	for i := range list.Items {
 		m := &list.Items[i]
-		saved := &v1alpha1.TalosMachine{Spec: *m.Spec.DeepCopy(), ObjectMeta: metav1.ObjectMeta{
+		saved := &v1alpha1.TalosMachine{Spec: *m.Spec.DeepCopy(),
 			Namespace:   m.GetNamespace(),
 			Name:        m.GetName(),
 			UID:         types.UID(b.life + m.GetName()),
 			Annotations: m.GetAnnotations(),
-			Finalizers:  m.GetFinalizers(),
-		}}
+			Finalizers:  m.GetFinalizers()}
 		m.SetFinalizers(nil)
 		b.must(b.mgmt.Update(ctx, m))
 		if b.get(m.GetName()) != nil { // One that was being deleted went with its finalizer.

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -32,7 +31,7 @@ func (b *bench) serveFactory() *fakefactory.Server {
 	f := fakefactory.New()
 	server := httptest.NewServer(f)
 	b.t.Cleanup(server.Close)
-	config := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "factory"}}
+	config := &v1alpha1.ClusterProviderConfig{Name: "factory"}
 	config.Spec.ImageFactory, config.Spec.ImageFactoryURL = clusterClients{}.ImageFactory(), server.URL
 	b.must(b.mgmt.Create(b.t.Context(), config))
 	b.conn.factory = imagefactory.NewClient(b.clock)

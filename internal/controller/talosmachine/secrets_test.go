@@ -19,7 +19,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/configloader"
 	talosv1alpha1 "github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	dynamicfake "k8s.io/client-go/dynamic/fake"
@@ -60,16 +59,16 @@ func (r *transcript) take() string {
 func (b *bench) setSecret(text string) *corev1.Secret {
 	b.t.Helper()
 	s := &corev1.Secret{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "private", Labels: map[string]string{v1alpha1.LabelPatchValues: "true"}},
-		Data:       map[string][]byte{"value": []byte(text)},
+		APIVersion: "v1", Kind: "Secret",
+		Namespace: namespace, Name: "private", Labels: map[string]string{v1alpha1.LabelPatchValues: "true"},
+		Data: map[string][]byte{"value": []byte(text)},
 	}
 	b.must(client.IgnoreNotFound(b.mgmt.Delete(b.t.Context(), s.DeepCopy())))
 	b.must(b.mgmt.Create(b.t.Context(), s.DeepCopy()))
 	return s
 }
 
-var privateKey = xpv2.LocalSecretKeySelector{LocalSecretReference: xpv2.LocalSecretReference{Name: "private"}, Key: "value"}
+var privateKey = xpv2.LocalSecretKeySelector{Name: "private", Key: "value"}
 
 func (b *bench) encode(v any) string {
 	b.t.Helper()
@@ -94,7 +93,7 @@ func (b *bench) visible(name string) map[string]string {
 func (b *bench) previewOf(name string, secret *corev1.Secret) string {
 	b.t.Helper()
 	m, files := b.get(name), &preview.Files{Namespace: namespace}
-	manifest := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: m.Spec}
+	manifest := &v1alpha1.TalosMachine{Name: name, Spec: m.Spec}
 	manifest.SetGroupVersionKind(v1alpha1.TalosMachineGroupVersionKind)
 	b.must(files.Load(b.t.Context(), "files", strings.NewReader(b.encode(secret)+"\n---\n"+b.encode(manifest))))
 	m.Spec.ForProvider.ConfigPatches = nil
@@ -206,7 +205,7 @@ func TestSecretVariableIsAppliedAndTheRestIsShown(t *testing.T) {
 		}}
 	})
 	b.wantConfigMessage("cp-1", `cannot get Secret "private"`)
-	b.must(b.mgmt.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "private"}}))
+	b.must(b.mgmt.Create(t.Context(), &corev1.Secret{Namespace: namespace, Name: "private"}))
 	b.wantConfigMessage("cp-1", "lacks the label")
 	b.setSecret("17\n")
 	b.pass("cp-1")
@@ -231,10 +230,9 @@ func TestEncryptionKeysFitAllControlPlanes(t *testing.T) {
 		b.editCluster(func(c *v1alpha1.TalosCluster) {
 			c.Spec.ForProvider.Versions.Talos, c.Spec.ForProvider.RetiredEncryptionKeys = "v1.14.1", []string{"key2"}
 			c.Spec.ForProvider.ConfigPatches = []v1alpha1.ClusterConfigPatch{
-				{ConfigPatch: v1alpha1.ConfigPatch{Inline: kind + "$patch: delete"}},
-				{ConfigPatch: v1alpha1.ConfigPatch{
-					Inline: kind + "config: {resources: [{resources: [secrets], providers: [{secretbox: {keys: [" + keys + "]}}]}]}",
-				}},
+				{Inline: kind + "$patch: delete"},
+				{
+					Inline: kind + "config: {resources: [{resources: [secrets], providers: [{secretbox: {keys: [" + keys + "]}}]}]}"},
 			}
 		})
 		for _, name := range machines {

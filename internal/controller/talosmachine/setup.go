@@ -35,13 +35,11 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		return err
 	}
 	c := &connector{
-		parts: parts{
-			kube: hinted.GetClient(), reader: mgr.GetAPIReader(), survey: d.Survey, cache: cache, locks: d.Locks,
-			runner: engine.Runner, actor: engine.Actor, hints: hints, marker: &marker{record: record, clock: o.Clock}, watches: watches,
-			drift:      &drift.Detector{Clock: o.Clock, Settle: settleIntervals * hints.Interval(), TryFor: wiring.TryTimeout(hints)},
-			factory:    imagefactory.NewClient(o.Clock),
-			idleMaxAge: o.PollInterval + o.PollInterval/4,
-		},
+		kube: hinted.GetClient(), reader: mgr.GetAPIReader(), survey: d.Survey, cache: cache, locks: d.Locks,
+		runner: engine.Runner, actor: engine.Actor, hints: hints, marker: &marker{record: record, clock: o.Clock}, watches: watches,
+		drift:       &drift.Detector{Clock: o.Clock, Settle: settleIntervals * hints.Interval(), TryFor: wiring.TryTimeout(hints)},
+		factory:     imagefactory.NewClient(o.Clock),
+		idleMaxAge:  o.PollInterval + o.PollInterval/4,
 		usage:       resource.NewProviderConfigUsageTracker(mgr.GetClient(), &v1alpha1.ProviderConfigUsage{}),
 		openCluster: d.Open,
 	}

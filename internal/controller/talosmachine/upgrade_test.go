@@ -10,7 +10,6 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -391,7 +390,7 @@ func TestUpgradeKeepsKernelArgs(t *testing.T) {
 func TestExperimentalEtcdArgsBlockUpgrade(t *testing.T) {
 	b := newConfigured(t, four[:3], nil)
 	patch := v1alpha1.ClusterConfigPatch{
-		ConfigPatch: v1alpha1.ConfigPatch{Inline: "cluster: {etcd: {extraArgs: {experimental-compaction-batch-limit: 'true'}}}"},
+		Inline: "cluster: {etcd: {extraArgs: {experimental-compaction-batch-limit: 'true'}}}",
 	}
 	c := b.cluster()
 	c.Spec.ForProvider.ConfigPatches = []v1alpha1.ClusterConfigPatch{patch}
@@ -425,7 +424,7 @@ func (b *bench) beginInstallation(name string) {
 			b.soon("the call has reached the machine", func() bool { return len(blocked) > 0 })
 			return
 		}
-		_, _ = b.reconciler.Reconcile(b.t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: name}})
+		_, _ = b.reconciler.Reconcile(b.t.Context(), reconcile.Request{Namespace: namespace, Name: name})
 		b.clock.Step(pass)
 	}
 	b.t.Fatalf("%s installs nothing: %+v", name, b.get(name).Status)
@@ -463,7 +462,7 @@ func TestNoResetDuringInstall(t *testing.T) {
 	b.beginInstallation("w-1")
 	b.remove("w-1")
 	for range 6 {
-		_, _ = b.reconciler.Reconcile(t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: "w-1"}})
+		_, _ = b.reconciler.Reconcile(t.Context(), reconcile.Request{Namespace: namespace, Name: "w-1"})
 		b.clock.Step(pass)
 	}
 	if x.Stage != "running" || b.removalReason("w-1") != reasons.MachineBusy {

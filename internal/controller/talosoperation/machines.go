@@ -17,7 +17,6 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -221,7 +220,7 @@ func (p *reconcileState) runAll(ctx context.Context, next []facts.MachineID, max
 		mg := p.machines[id]
 		w := disruption.Work{
 			Cluster: clusterOf(p.op), By: p.holder(string(p.request.Down)), ConnectErr: connectErr, Access: p.request.Access(),
-			Inputs: act.Inputs{Object: mg},
+			Object: mg,
 		}
 		if mg.Spec.ForProvider.Role == v1alpha1.RoleWorker {
 			w.MaxConcurrent, w.By.Part = maxConcurrent, types.UID(id)

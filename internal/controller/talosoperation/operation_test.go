@@ -73,11 +73,9 @@ func newWorld(t *testing.T, controlPlanes int, spec v1alpha1.TalosOperationSpec)
 	}
 	w.mgmt = kit.FakeManagement(t, w.counting())
 	w.create(&v1alpha1.TalosCluster{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: clusterName, UID: "cluster",
-			Annotations: map[string]string{
-				v1alpha1.AnnotationBootstrapped: "00000000-0000-4000-8000-000000000001", v1alpha1.AnnotationFormat: migrate.Format,
-			},
+		Namespace: namespace, Name: clusterName, UID: "cluster",
+		Annotations: map[string]string{
+			v1alpha1.AnnotationBootstrapped: "00000000-0000-4000-8000-000000000001", v1alpha1.AnnotationFormat: migrate.Format,
 		},
 		Spec: v1alpha1.TalosClusterSpec{ForProvider: v1alpha1.TalosClusterParameters{
 			ControlPlane: v1alpha1.ControlPlaneParameters{Count: controlPlanes},
@@ -90,8 +88,8 @@ func newWorld(t *testing.T, controlPlanes int, spec v1alpha1.TalosOperationSpec)
 	spec.ClusterRef.Name, spec.Confirm = clusterName, "weekly"
 	w.create(
 		&v1alpha1.TalosOperation{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: weekly, UID: "weekly", CreationTimestamp: metav1.NewTime(w.clock.Now())},
-			Spec:       spec,
+			Namespace: namespace, Name: weekly, UID: "weekly", CreationTimestamp: metav1.NewTime(w.clock.Now()),
+			Spec: spec,
 		},
 	)
 	w.start()
@@ -112,7 +110,7 @@ func (w *world) create(o client.Object) { w.t.Helper(); w.must(w.mgmt.Create(con
 func (w *world) declare(m *fakecluster.Machine, role v1alpha1.MachineRole) {
 	w.t.Helper()
 	mg := &v1alpha1.TalosMachine{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: m.Name, UID: types.UID("uid-" + m.Name)},
+		Namespace: namespace, Name: m.Name, UID: types.UID("uid-" + m.Name),
 		Spec: v1alpha1.TalosMachineSpec{ForProvider: v1alpha1.TalosMachineParameters{
 			ClusterRef: &v1alpha1.ClusterReference{Name: clusterName}, Role: role, Approved: true, Address: m.Address, UUID: m.UUID,
 		}},
@@ -230,7 +228,7 @@ func (w *world) quiet() {
 // pass once over the operation, and let time pass. A process that has ended is started again.
 func (w *world) pass() {
 	w.t.Helper()
-	_, err := w.Reconcile(context.Background(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: weekly}})
+	_, err := w.Reconcile(context.Background(), reconcile.Request{Namespace: namespace, Name: weekly})
 	w.quiet()
 	if w.Dead() {
 		w.start()
@@ -393,7 +391,7 @@ func TestDeferredOperationHoldsNoLock(t *testing.T) {
 	}
 	w.pass()
 	w.rests()
-	fourth := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "cp-4"}}
+	fourth := &v1alpha1.TalosMachine{Namespace: namespace, Name: "cp-4"}
 	w.must(w.mgmt.Delete(t.Context(), fourth))
 	delete(w.Members, w.Machine("cp-4").Member)
 	w.until("it is over", w.is(v1alpha1.OperationSucceeded))
@@ -516,7 +514,7 @@ func TestClusterGone(t *testing.T) {
 				want = v1alpha1.OperationCancelled
 				w.until("it has begun", func(op *v1alpha1.TalosOperation) bool { return len(op.Status.Turns) > 0 })
 			}
-			w.must(w.mgmt.Delete(t.Context(), &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName}}))
+			w.must(w.mgmt.Delete(t.Context(), &v1alpha1.TalosCluster{Namespace: namespace, Name: clusterName}))
 			w.clock.Step(requeue.Interval)
 			w.pass()
 			if got := w.operation().Status; got.Phase != want {

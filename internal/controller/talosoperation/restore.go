@@ -160,7 +160,7 @@ func (p *reconcileState) runRestore(
 	snapshot := p.snapshotToSend(r.Snapshot)
 	w := disruption.Work{
 		Cluster: clusterOf(p.op), By: p.holder(string(p.op.Spec.Kind)),
-		Inputs: act.Inputs{Object: p.machines[id], Clients: clients, Snapshot: snapshot},
+		Object: p.machines[id], Clients: clients, Snapshot: snapshot,
 	}
 	o, err := p.runner.Run(ctx, w, restoreWorkflow{p, r, id, restore.QuorumLost(f)})
 	if o.Reason == reasons.SavingEtcdData && err == nil {

@@ -173,7 +173,7 @@ func (p *reconcileState) runRotation(
 	if len(rotation.Targets(f)) == 0 {
 		return p.markStepFailed(errors.New("the cluster has no machines")), nil
 	}
-	w := disruption.Work{Cluster: clusterOf(p.op), By: p.holder(string(p.op.Spec.Kind)), Inputs: act.Inputs{Clients: clients}}
+	w := disruption.Work{Cluster: clusterOf(p.op), By: p.holder(string(p.op.Spec.Kind)), Clients: clients}
 	o, err := p.runner.Run(ctx, w, rotationWorkflow{p, clients, r})
 	if o.Result == step.Finished && err == nil {
 		if !r.Ended {

@@ -37,8 +37,8 @@ func withPKI(t *testing.T, w *world) (talosCA, kubernetesCA []byte) {
 	data, err := b.Marshal()
 	w.must(err)
 	w.create(&corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: connect.PKISecretName(clusterName)},
-		Data:       map[string][]byte{connect.PKISecretKey: data},
+		Namespace: namespace, Name: connect.PKISecretName(clusterName),
+		Data: map[string][]byte{connect.PKISecretKey: data},
 	})
 	w.Writes = nil
 	return b.OSCA(), b.K8sCA()
@@ -70,8 +70,8 @@ func (w *world) takeOn() {
 // publishCA publishes the issuing CA to pods, as the controller manager does.
 func (w *world) publishCA() {
 	root := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "kube-root-ca.crt"},
-		Data:       map[string]string{"ca.crt": string(clients{w: w}.Bundle().Secrets().Certs.K8s.Crt)},
+		Namespace: metav1.NamespaceSystem, Name: "kube-root-ca.crt",
+		Data: map[string]string{"ca.crt": string(clients{w: w}.Bundle().Secrets().Certs.K8s.Crt)},
 	}
 	if w.Kube.Tracker().Add(root) != nil {
 		w.must(w.Kube.Tracker().Update(corev1.SchemeGroupVersion.WithResource("configmaps"), root, root.Namespace))
@@ -155,7 +155,7 @@ func TestKubernetesRotationRestartsPodsBeforeTheDrop(t *testing.T) {
 	w := newWorld(t, 3, rotatesCA("Kubernetes"))
 	withPKI(t, w)
 	w.change(func(op *v1alpha1.TalosOperation) { op.Spec.Confirm = "" })
-	w.must(w.Kube.Tracker().Add(&appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "cilium"}}))
+	w.must(w.Kube.Tracker().Add(&appsv1.DaemonSet{Namespace: metav1.NamespaceSystem, Name: "cilium"}))
 	w.reachPhase(pki.RotationSwap)
 	w.must(w.Kube.Tracker().Delete(corev1.SchemeGroupVersion.WithResource("configmaps"), metav1.NamespaceSystem, "kube-root-ca.crt"))
 	want := func(isRestarted bool, message string) {

@@ -167,14 +167,14 @@ func (s *simulation) declare(mgmt client.Client) *v1alpha1.TalosCluster {
 	pki, err := bundle.Marshal()
 	s.must(err)
 
-	cluster := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName, UID: "cluster"}}
+	cluster := &v1alpha1.TalosCluster{Namespace: namespace, Name: clusterName, UID: "cluster"}
 	cluster.Spec.ForProvider.Endpoint, cluster.Spec.ForProvider.ControlPlane.Count = endpoint, 3
 	meta.SetExternalName(cluster, bundle.ClusterID())
-	config := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	config := &v1alpha1.ClusterProviderConfig{Name: "default"}
 	config.Spec.Credentials.Source, config.Spec.Timeouts.Request = xpv2.CredentialsSourceNone, &metav1.Duration{Duration: 2 * time.Second}
 	objects := []client.Object{cluster, config, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: connect.PKISecretName(clusterName)},
-		Data:       map[string][]byte{connect.PKISecretKey: pki},
+		Namespace: namespace, Name: connect.PKISecretName(clusterName),
+		Data: map[string][]byte{connect.PKISecretKey: pki},
 	}}
 	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
 		data, err := machineconfig.Render(machineconfig.Input{
@@ -185,7 +185,7 @@ func (s *simulation) declare(mgmt client.Client) *v1alpha1.TalosCluster {
 		s.must(err)
 		m, err := s.fleet.AddMachine(simulator.MachineSpec{Name: name, TalosVersion: version, Installed: true, PlatformConfig: data})
 		s.must(err)
-		mg := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: types.UID(name)}}
+		mg := &v1alpha1.TalosMachine{Namespace: namespace, Name: name, UID: types.UID(name)}
 		mg.Spec.ForProvider = v1alpha1.TalosMachineParameters{
 			ClusterRef: &v1alpha1.ClusterReference{Name: clusterName}, Role: v1alpha1.RoleControlPlane, Approved: true,
 			Address: m.Address().String(), UUID: m.UUID(),
@@ -234,7 +234,7 @@ func (s *simulation) operate(name string, spec v1alpha1.TalosOperationSpec) {
 	s.t.Helper()
 	spec.ClusterRef.Name, spec.Confirm = clusterName, name
 	op := &v1alpha1.TalosOperation{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: types.UID(name), CreationTimestamp: metav1.Now()}, Spec: spec,
+		Namespace: namespace, Name: name, UID: types.UID(name), CreationTimestamp: metav1.Now(), Spec: spec,
 	}
 	s.must(s.kube.Create(s.t.Context(), op))
 	s.cache.Invalidate(clusterOf(op)) // The cached survey may predate the outage.
@@ -284,7 +284,7 @@ func (c simulatedClients) Kubernetes() (kubernetes.Interface, error) {
 		if err != nil {
 			return true, nil, err
 		}
-		return true, &corev1.NamespaceList{ListMeta: metav1.ListMeta{ResourceVersion: strconv.FormatInt(got.Header.Revision, 10)}}, nil
+		return true, &corev1.NamespaceList{ResourceVersion: strconv.FormatInt(got.Header.Revision, 10)}, nil
 	})
 	return kube, nil
 }

@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -60,7 +58,7 @@ func TestSnapshot(t *testing.T) {
 	}
 }
 
-var weeklyRequest = reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: weekly}}
+var weeklyRequest = reconcile.Request{Namespace: namespace, Name: weekly}
 
 // Hundreds of clusters can start a snapshot at once, and each poll reads the API server and the store.
 func TestNewOperationIsPolledOftenWithinALimit(t *testing.T) {
@@ -167,8 +165,8 @@ func TestRetention(t *testing.T) {
 			c.Spec.ForProvider.Snapshots = &v1alpha1.SnapshotSchedule{Keep: tc.keep}
 			w.must(w.mgmt.Update(t.Context(), c))
 			w.create(&v1alpha1.TalosOperation{
-				ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "restore"},
-				Spec:       v1alpha1.TalosOperationSpec{Restore: &v1alpha1.RestoreParameters{Snapshot: tc.restores}},
+				Namespace: namespace, Name: "restore",
+				Spec: v1alpha1.TalosOperationSpec{Restore: &v1alpha1.RestoreParameters{Snapshot: tc.restores}},
 			})
 			for i := range 30 {
 				s := snapshotstore.Snapshot{

@@ -13,7 +13,6 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -94,16 +93,16 @@ func (e *environment) newRun(t *testing.T, m *simulator.Machine, address string,
 	t.Helper()
 	pki, err := e.bundle.Marshal()
 	must(t, err)
-	cluster := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "prod"}}
+	cluster := &v1alpha1.TalosCluster{Namespace: "metal", Name: "prod"}
 	cluster.Spec.ForProvider.Endpoint = endpoint
-	object := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: m.Name()}}
+	object := &v1alpha1.TalosMachine{Namespace: "metal", Name: m.Name()}
 	object.Spec.ForProvider.Address = address
-	config := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	config := &v1alpha1.ClusterProviderConfig{Name: "default"}
 	config.Spec.Credentials.Source = xpv2.CredentialsSourceNone
 	kube := kit.FakeManagement(t, interceptor.Funcs{})
 	for _, o := range []client.Object{cluster, object, config, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: connect.PKISecretName("prod")},
-		Data:       map[string][]byte{connect.PKISecretKey: pki},
+		Namespace: "metal", Name: connect.PKISecretName("prod"),
+		Data: map[string][]byte{connect.PKISecretKey: pki},
 	}} {
 		must(t, kube.Create(t.Context(), o))
 	}
@@ -124,7 +123,7 @@ func (e *environment) newRun(t *testing.T, m *simulator.Machine, address string,
 	t.Cleanup(r.background.Stop)
 	target := facts.Machine{
 		ID: "uid", Name: m.Name(), Live: facts.Of(facts.Live{BootID: facts.Of(bootID)}),
-		Declared: facts.Declared{Address: address, UUID: m.UUID()},
+		Address: address, UUID: m.UUID(),
 	}
 	r.actor, r.job = act.New(kube, clock.RealClock{}, r.background), act.Job{
 		By: facts.Disruption{Kind: v1alpha1.TalosMachineKind, UID: "uid", Purpose: "test"}, Lock: heldLock{}, Target: target,
@@ -132,16 +131,14 @@ func (e *environment) newRun(t *testing.T, m *simulator.Machine, address string,
 			Source: facts.Survey, Bootstrapped: m.UUID(), Machines: []facts.Machine{target},
 			Etcd: facts.Etcd{Views: []facts.View{{Machine: target.ID, Healthy: facts.Of(true)}}},
 		},
-		Inputs: act.Inputs{
-			Clients: r.clients, Object: object, TalosCluster: cluster, Recorder: noRecorder{},
-			Install: act.Install{UUID: m.UUID(), Config: e.render(m.Name())},
-			Snapshot: act.Snapshot{Send: func(_ context.Context, upload func(func(io.Writer) error) error) error {
-				return upload(func(to io.Writer) error { _, err := to.Write([]byte("data")); return err })
-			}},
-			Change: act.Change{
-				Config: running, Before: running, Runs: running, TryFor: 24 * time.Hour, Talos: act.Upgrade{Image: nextInstaller},
-				Record: v1alpha1.ChangeRecord{Change: "change"},
-			},
+		Clients: r.clients, Object: object, TalosCluster: cluster, Recorder: noRecorder{},
+		Install: act.Install{UUID: m.UUID(), Config: e.render(m.Name())},
+		Snapshot: act.Snapshot{Send: func(_ context.Context, upload func(func(io.Writer) error) error) error {
+			return upload(func(to io.Writer) error { _, err := to.Write([]byte("data")); return err })
+		}},
+		Change: act.Change{
+			Config: running, Before: running, Runs: running, TryFor: 24 * time.Hour, Talos: act.Upgrade{Image: nextInstaller},
+			Record: v1alpha1.ChangeRecord{Change: "change"},
 		},
 	}
 	return r

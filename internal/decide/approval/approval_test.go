@@ -9,9 +9,9 @@ import (
 )
 
 var (
-	one    = Machine{Name: "cp-1", Cluster: "prod", Role: "controlplane", Identity: Identity{Address: "192.0.2.11"}}
-	moved  = Machine{Name: "cp-1", Cluster: "prod", Role: "controlplane", Identity: Identity{Address: "198.51.100.66"}}
-	second = Machine{Name: "cp-2", Cluster: "prod", Role: "controlplane", Identity: Identity{Address: "192.0.2.12"}}
+	one    = Machine{Name: "cp-1", Cluster: "prod", Role: "controlplane", Address: "192.0.2.11"}
+	moved  = Machine{Name: "cp-1", Cluster: "prod", Role: "controlplane", Address: "198.51.100.66"}
+	second = Machine{Name: "cp-2", Cluster: "prod", Role: "controlplane", Address: "192.0.2.12"}
 )
 
 func TestEvaluate(t *testing.T) {
@@ -69,7 +69,7 @@ func TestEvaluate(t *testing.T) {
 				Before: []Machine{one, second},
 				After: []Machine{
 					with(func(m *Machine) { m.Address = second.Address }),
-					{Name: "cp-2", Cluster: "prod", Role: "controlplane", Identity: Identity{Address: one.Address}},
+					{Name: "cp-2", Cluster: "prod", Role: "controlplane", Address: one.Address},
 				},
 			},
 			want: answer{Unauthorized, with(func(m *Machine) { m.Address = second.Address })},

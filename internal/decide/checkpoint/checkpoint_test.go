@@ -43,7 +43,7 @@ func TestNext(t *testing.T) {
 		f := facts.Cluster{ID: "own", TakenAt: time.Unix(100, 0)}
 		for i, at := range tc.machines {
 			id := fmt.Sprint("cp-", i)
-			m := facts.Machine{ID: facts.MachineID(id), Role: facts.ControlPlane, Declared: facts.Declared{UUID: id, Approved: true}}
+			m := facts.Machine{ID: facts.MachineID(id), Role: facts.ControlPlane, UUID: id, Approved: true}
 			if m.Joined = id; at != unreachable {
 				m.Live = facts.Of(facts.Live{Mode: facts.Configured, UUID: id, Checkpoint: facts.Of(cmp.Or(values[at], Value(f, at)))})
 			}

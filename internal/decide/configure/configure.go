@@ -36,7 +36,7 @@ func Next(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 	if !ok {
 		return step.Refuse{Refusal: guard.Identity(f, t), Lock: step.ReleaseLock}
 	}
-	h := change{Reboot: reboot.Reboot{Target: step.NewTarget(f, m), Purpose: " to apply its new configuration", Recent: c.Recent}, c: c}
+	h := change{Target: step.NewTarget(f, m), Purpose: " to apply its new configuration", Recent: c.Recent, c: c}
 	h.NodeBefore, h.WorkedBefore = c.requiredReadiness(), c.requiredParts()
 	h.describeUpgrade()
 	if c.Underway {
@@ -68,7 +68,7 @@ func CheckOrder(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 	if !ok || leaving || started || c.IsUnbootable() || !c.IsPending() || guard.Identity(f, t) != nil {
 		return nil
 	}
-	h := change{Reboot: reboot.Reboot{Target: step.NewTarget(f, m)}, c: c}
+	h := change{Target: step.NewTarget(f, m), c: c}
 	return step.First(h.WaitUntilStable, h.awaitOrder)
 }
 

@@ -54,8 +54,8 @@ func state(running, desired, failed string) volume.Format {
 		}
 		return s
 	}
-	v := volume.Format{Name: volume.State, Encrypted: true, Running: spec(running), Desired: spec(desired)}
-	v.OpenedBy = new(0)
+	v := volume.Format{Name: volume.State, Encrypted: true, Running: spec(running), Desired: spec(desired),
+		OpenedBy: new(0)}
 	for _, k := range spec(failed).Keys {
 		v.KeyErrors = append(v.KeyErrors, volume.KeyError{Slot: k.Slot, Message: "error adding key slot"})
 	}

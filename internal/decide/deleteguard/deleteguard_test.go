@@ -91,7 +91,7 @@ func TestDeleteOneOfTwoControlPlanes(t *testing.T) {
 		for _, id := range []facts.MachineID{"a", "b"} {
 			f.Machines = append(
 				f.Machines,
-				facts.Machine{ID: id, Role: facts.ControlPlane, Declared: facts.Declared{Approved: true, AllowDelete: true}},
+				facts.Machine{ID: id, Role: facts.ControlPlane, Approved: true, AllowDelete: true},
 			)
 		}
 		if got := reasonOf(CheckAdmission(f, "a")); got != tc.want {
@@ -108,7 +108,7 @@ func TestAllowDeleteDoesNotOverrideQuorum(t *testing.T) {
 				f.Machines,
 				facts.Machine{
 					ID: facts.MachineID(rune('a' + i)), Role: facts.ControlPlane,
-					Declared: facts.Declared{Approved: true, AllowDelete: true},
+					Approved: true, AllowDelete: true,
 				},
 			)
 		}

@@ -71,11 +71,11 @@ func TestOwnsCordon(t *testing.T) {
 
 func TestApprovedControlPlanes(t *testing.T) {
 	c := Cluster{Machines: []Machine{
-		{Role: ControlPlane, Declared: Declared{Approved: true}},
-		{Role: ControlPlane, Declared: Declared{Approved: true, Deleting: true}},
-		{Role: ControlPlane, Declared: Declared{Approved: true, Deleting: true}, Recorded: Recorded{Removed: true}},
+		{Role: ControlPlane, Approved: true},
+		{Role: ControlPlane, Approved: true, Deleting: true},
+		{Role: ControlPlane, Approved: true, Deleting: true, Removed: true},
 		{Role: ControlPlane},
-		{Role: Worker, Declared: Declared{Approved: true}},
+		{Role: Worker, Approved: true},
 	}}
 	if got := c.ApprovedControlPlanes(); got != 2 {
 		t.Errorf("ApprovedControlPlanes() = %d, want 2: one that is being deleted counts until it is gone", got)

@@ -41,7 +41,7 @@ func (m electorate) cluster() facts.Cluster {
 			f.Machines,
 			facts.Machine{
 				ID: id, Name: fmt.Sprintf("cp-%d", i), Role: facts.ControlPlane,
-				Declared: facts.Declared{Approved: true, UUID: fmt.Sprint(i)}, Recorded: facts.Recorded{LastMember: e.ID},
+				Approved: true, UUID: fmt.Sprint(i), LastMember: e.ID,
 			},
 		)
 		if e.Learner || m.health[i] == unknown {

@@ -26,7 +26,7 @@ func installed(r Running) Running { r.IsInstalled = true; return r }
 
 func TestSelect(t *testing.T) {
 	const metal, signed = "metal-installer", "metal-installer-secureboot"
-	board, args := Running{Schematic: a, Contents: Contents{Overlay: "rpi_generic"}}, &Contents{KernelArgs: []string{"quiet"}}
+	board, args := Running{Schematic: a, Overlay: "rpi_generic"}, &Contents{KernelArgs: []string{"quiet"}}
 	secure := func(schematic, factory string) Running {
 		return Running{Platform: "metal", SecureBoot: true, Schematic: schematic, Factory: factory}
 	}
@@ -155,7 +155,7 @@ func TestKeep(t *testing.T) {
 }
 
 func TestKernelArgsNotice(t *testing.T) {
-	withArgs := Running{UsesGRUB: true, Contents: Contents{KernelArgs: []string{"quiet"}}}
+	withArgs := Running{UsesGRUB: true, KernelArgs: []string{"quiet"}}
 	for _, tc := range []struct {
 		running Running
 		cmdline Cmdline

@@ -41,8 +41,8 @@ func nameFor(platform string, secureBoot bool) string {
 func parse(image string) reference {
 	var r reference
 	r.repository, _, r.hasDigest = strings.Cut(image, "@")
-	if colon := strings.LastIndexByte(r.repository, ':'); colon > strings.LastIndexByte(r.repository, '/') {
-		r.repository, r.tag = r.repository[:colon], r.repository[colon+1:]
+	if repository, tag, _ := strings.CutLast(r.repository, ":"); !strings.Contains(tag, "/") {
+		r.repository, r.tag = repository, tag
 	}
 	if r.repository == stockRepository {
 		r.name = nameFor(metal, false)

@@ -136,10 +136,8 @@ const replaceAdvice = ". If it cannot be repaired, add a replacement and delete 
 
 func newMachineRun(f facts.Cluster, m facts.Machine, o Operation) machineRun {
 	h := machineRun{
-		Reboot: reboot.Reboot{
-			Target: step.NewTarget(f, m), Purpose: " as requested", By: o.Down, Advice: replaceAdvice,
-			NodeBefore: o.Turns[m.ID].NodeBefore, WorkedBefore: o.Turns[m.ID].WorkedBefore,
-		},
+		Target: step.NewTarget(f, m), Purpose: " as requested", By: o.Down, Advice: replaceAdvice,
+		NodeBefore: o.Turns[m.ID].NodeBefore, WorkedBefore: o.Turns[m.ID].WorkedBefore,
 		o: o, startBootID: o.Turns[m.ID].BootID,
 	}
 	if o.Down == step.Rollback {

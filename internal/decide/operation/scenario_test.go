@@ -153,8 +153,8 @@ func withFlags(o Operation, d *datadriven.TestData, f facts.Cluster) Operation {
 func TestSteps(t *testing.T) {
 	f := facts.Cluster{
 		Machines: []facts.Machine{
-			{ID: "1", Name: "cp-1", Declared: facts.Declared{Disk: "disk /dev/sda"}},
-			{ID: "2", Name: "cp-2", Declared: facts.Declared{Disk: "disk /dev/sdb"}},
+			{ID: "1", Name: "cp-1", Disk: "disk /dev/sda"},
+			{ID: "2", Name: "cp-2", Disk: "disk /dev/sdb"},
 			{ID: "3", Name: "cp-3"},
 		},
 	}

@@ -13,10 +13,10 @@ var yes, no = Condition{Status: "True"}, Condition{Status: "False"}
 // settled returns a topology with the ready VMs cp-1, w-1 and w-2.
 func settled() Observed {
 	o := Observed{
-		Spec: Spec{Name: "prod", ControlPlanes: 1, Groups: []Group{
+		Name: "prod", ControlPlanes: 1, Groups: []Group{
 			{Role: ControlPlane, Class: "small", Count: 1, IsUsable: true, Limit: 9},
 			{Role: Worker, Pool: "w", Class: "small", Count: 2, IsUsable: true, Limit: 9, RepairAfter: time.Minute, MaxUnhealthy: new(2)},
-		}},
+		},
 		Cluster: Cluster{Exists: true, Bootstrapped: true, Ready: yes, Transitioning: no, Approved: 1},
 		Now:     time.Unix(3600, 0), IsComplete: true, CanComposeCluster: true, Usages: map[string]bool{},
 	}
@@ -26,7 +26,7 @@ func settled() Observed {
 			Entry: e, Referenced: true, Joined: true, HasJoined: true, HasVM: true, Ready: yes, Reachable: yes, Removable: yes,
 		})
 		o.VMs = append(o.VMs, VM{
-			Name: e.Name, Pool: e.Pool, Role: e.Role, History: History{Phase: Attached, WasAttached: true, WasReady: true},
+			Name: e.Name, Pool: e.Pool, Role: e.Role, Phase: Attached, WasAttached: true, WasReady: true,
 			Report: Report{Address: e.Name}, At: e.Name, Referenced: true, Controlled: true, InUse: true,
 		})
 	}
@@ -125,7 +125,7 @@ func TestPlan(t *testing.T) {
 		"LongestDeadFirst": {func(o *Observed) { kill(&o.Machines[1], 2); kill(&o.Machines[2], 1) }, "deletion of TalosMachine w-2"},
 		"DeadOrphan":       {func(o *Observed) { kill(&o.Machines[1], 1); o.Machines[1].Orphaned = true }, "its TalosMachine may not be deleted"},
 		"UnlistedDeadVoter": {func(o *Observed) {
-			dead := Machine{Entry: Entry{Name: "z", Role: ControlPlane, Approved: true}}
+			dead := Machine{Name: "z", Role: ControlPlane, Approved: true}
 			o.Machines, o.Removals, o.Cluster.UnhealthyVoters = append(o.Machines, dead), []string{"z"}, []string{"prod-z"}
 		}, "list it again, and set unreachable.policy"},
 		"NoReplacementYet": {func(o *Observed) {
@@ -156,7 +156,7 @@ func TestPlan(t *testing.T) {
 
 func TestInventoryDoesNotTakeNameOfVM(t *testing.T) {
 	o := settled()
-	offer := Offer{Entry: Entry{Name: "w-2", Pool: "rack", Role: Worker, Approved: true, At: "rack"}, IsFree: true, IsSelected: true}
+	offer := Offer{Name: "w-2", Pool: "rack", Role: Worker, Approved: true, At: "rack", IsFree: true, IsSelected: true}
 	o.Machines, o.Pools = o.Machines[:2], []Pool{{Name: "rack", Replicas: 1, Inventory: "rack", Offers: []Offer{offer}}}
 	if r := Plan(o); len(r.Short) != 1 || r.Machines[2].Source != FromClass {
 		t.Errorf("got the shortages %q and the machine %+v", r.Short, r.Machines[2])

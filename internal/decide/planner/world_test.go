@@ -124,10 +124,10 @@ func (w *world) round(mayFail bool) {
 
 func (w *world) observe() Observed {
 	o := Observed{
-		Spec: Spec{Name: "prod", ControlPlanes: w.counts[""], Removals: slices.Clone(w.removals), Groups: []Group{
+		Name: "prod", ControlPlanes: w.counts[""], Removals: slices.Clone(w.removals), Groups: []Group{
 			{Role: ControlPlane, Count: w.counts[""], IsUsable: true, Limit: 99, Domains: domains},
 			{Role: Worker, Pool: "w", Count: w.counts["w"], IsUsable: true, Limit: 99, Domains: domains, RepairAfter: time.Minute},
-		}},
+		},
 		Now: w.now, Cluster: w.cluster, Usages: maps.Clone(w.usages), IsComplete: true, CanComposeCluster: true,
 		LastNumbers: maps.Clone(w.numbers),
 	}
@@ -192,10 +192,9 @@ func (w *world) deleteMachine(name string, r Result) {
 func (w *world) writeVM(m *Instance) {
 	switch b := w.boxes[m.Name]; {
 	case m.New:
-		w.boxes[m.Name] = &box{template: w.template, VM: VM{
+		w.boxes[m.Name] = &box{template: w.template,
 			Name: m.Name, Role: m.Group.Role, Pool: m.Group.Pool, History: m.Next, Created: w.now, Referenced: true, Controlled: true,
-			Placement: m.Placement, Report: Report{Waiting: "it is booting"},
-		}}
+			Placement: m.Placement, Report: Report{Waiting: "it is booting"}}
 	case m.KeepVM:
 		b.History = m.Next
 	case b.isMember || w.machines[m.Name] != nil || b.InUse:

@@ -33,7 +33,7 @@ func TestIsForeign(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := IsForeign(
-				facts.Machine{Declared: facts.Declared{Hostname: "cp-1"}, Recorded: facts.Recorded{LastMember: tc.last}},
+				facts.Machine{Hostname: "cp-1", LastMember: tc.last},
 				[]facts.Member{tc.listed},
 			); got != tc.want {
 				t.Errorf("IsForeign() = %t, want %t", got, tc.want)

@@ -11,8 +11,8 @@ import (
 func TestKubeletBlocker(t *testing.T) {
 	with := func(c facts.Config) facts.Machine {
 		return facts.Machine{
-			Name: "cp-2", Role: facts.ControlPlane, Declared: facts.Declared{Approved: true},
-			Recorded: facts.Recorded{Config: c},
+			Name: "cp-2", Role: facts.ControlPlane, Approved: true,
+			Config: c,
 		}
 	}
 	kept := with(facts.Config{})
@@ -32,14 +32,14 @@ func TestKubeletBlocker(t *testing.T) {
 		{"its image has no tag", with(facts.Config{}), "by digest, specify it by tag"},
 		{"it is kept out of the cluster", kept, ""},
 		{"it has no API server yet", facts.Machine{
-			Name: "cp-2", Role: facts.ControlPlane, Declared: facts.Declared{Approved: true},
-			Recorded: facts.Recorded{Untouched: true},
+			Name: "cp-2", Role: facts.ControlPlane, Approved: true,
+			Untouched: true,
 		}, ""},
-		{"a worker has none", facts.Machine{Name: "w-1", Role: facts.Worker, Declared: facts.Declared{Approved: true}}, ""},
+		{"a worker has none", facts.Machine{Name: "w-1", Role: facts.Worker, Approved: true}, ""},
 	} {
 		first := facts.Machine{
-			Name: "cp-1", Role: facts.ControlPlane, Declared: facts.Declared{Approved: true},
-			Recorded: facts.Recorded{Config: facts.Config{APIServer: "v1.36.1"}},
+			Name: "cp-1", Role: facts.ControlPlane, Approved: true,
+			Config: facts.Config{APIServer: "v1.36.1"},
 		}
 		got := KubeletBlocker(facts.Cluster{Machines: []facts.Machine{first, tc.second}}, "v1.36.1")
 		if !strings.Contains(got, tc.want) || (got == "") != (tc.want == "") {

@@ -19,10 +19,8 @@ func plain(name string, address netip.Addr) Machine {
 		Address:      address,
 		TalosVersion: "v1.13.9",
 		Variables:    []string{"link"},
-		Settings: facts.Settings{
-			ServiceCIDRs: []netip.Prefix{netip.MustParsePrefix("10.96.0.0/12")}, KubePrismPort: 7445, Hostname: name,
-			Network: facts.Network{HasDefaultDHCP: true},
-		},
+		ServiceCIDRs: []netip.Prefix{netip.MustParsePrefix("10.96.0.0/12")}, KubePrismPort: 7445, Hostname: name,
+		Network: facts.Network{HasDefaultDHCP: true},
 	}
 }
 

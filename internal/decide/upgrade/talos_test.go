@@ -35,7 +35,7 @@ func TestPlan(t *testing.T) {
 	rolledBack := func(in *planInput) { in.config.Last.Phase = phase.Withdrawing }
 	pullFailed := func(in *planInput) {
 		in.config.KeepsKubernetes, in.facts.Machines = true, []facts.Machine{
-			{Recorded: facts.Recorded{Config: facts.Config{PullFailed: "image"}}},
+			{Config: facts.Config{PullFailed: "image"}},
 		}
 	}
 	failed := func(in *planInput) { in.config.Last.Why, in.last.Phase = "no space left", phase.InstallFailed }
@@ -66,7 +66,7 @@ func TestPlan(t *testing.T) {
 		"UnsavedConfig":   {func(in *planInput) { in.config.Persistent = facts.Of(false) }, ""},
 		"CorrectionFirst": {func(in *planInput) {
 			drifted(in)
-			in.facts.Machines = []facts.Machine{{Recorded: facts.Recorded{Config: facts.Config{Failed: "image"}}}}
+			in.facts.Machines = []facts.Machine{{Config: facts.Config{Failed: "image"}}}
 		}, ""},
 		"MirrorFirst": {func(in *planInput) { drifted(in); pullFailed(in) }, ""},
 		"PullAgain":   {pullFailed, newer + " one-way"},

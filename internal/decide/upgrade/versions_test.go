@@ -41,10 +41,10 @@ func TestVersionRules(t *testing.T) {
 	frozen.Machines[1].Config.Frozen = true
 	running := func(version string) Talos { return Talos{Running: facts.Of(version), Desired: current} }
 	unreachable := []facts.Machine{
-		{Declared: facts.Declared{Approved: true}, Recorded: facts.Recorded{LastVersion: older}},
-		{Recorded: facts.Recorded{LastVersion: newer}},
+		{Approved: true, LastVersion: older},
+		{LastVersion: newer},
 	}
-	out := []facts.Machine{{Declared: facts.Declared{Approved: true, OutOfService: true}, Recorded: facts.Recorded{LastVersion: older}}}
+	out := []facts.Machine{{Approved: true, OutOfService: true, LastVersion: older}}
 	for name, tc := range map[string]struct{ got, want string }{
 		"KubeletsStart":           {NextKubelets(mixed, ""), oldKube},
 		"KubeletsWaitForAll":      {NextKubelets(mixed, oldKube), ""},

@@ -83,7 +83,7 @@ func TestMayFailInNextBoot(t *testing.T) {
 
 func TestIsLockedToState(t *testing.T) {
 	opened := func(running facts.VolumeSpec, types ...string) Format {
-		return Format{Running: running, Opening: Opening{LockedToState: true, KeyTypes: types}}
+		return Format{Running: running, LockedToState: true, KeyTypes: types}
 	}
 	mixed, sameType := keys(locked, static), keys(locked, facts.VolumeKey{Slot: 1, Type: "tpm"})
 	for name, tc := range map[string]struct {
@@ -126,7 +126,7 @@ func TestReset(t *testing.T) {
 		v.Name = "u-data"
 		return facts.Machine{
 			Name: "w-1", Volumes: facts.Of([]facts.Volume{{Name: "ETCD", Directory: true}, v}),
-			Declared: facts.Declared{Wipe: wipe},
+			Wipe: wipe,
 		}
 	}
 	disposable, deleting := one(facts.Volume{LockedToState: true}, "u-typo"), one(facts.Volume{}, "u-typo")
@@ -183,7 +183,7 @@ func TestKept(t *testing.T) {
 		Volumes: facts.Of([]facts.Volume{
 			{Name: "EPHEMERAL"}, {Name: "u-data"}, {Name: "u-wiped"}, {Name: "u-directory", Directory: true},
 		}),
-		Declared: facts.Declared{Wipe: []string{"u-wiped"}},
+		Wipe: []string{"u-wiped"},
 	}
 	if got := strings.Join(Kept(m), ","); got != "u-data" {
 		t.Errorf("Kept() = %q, want u-data", got)

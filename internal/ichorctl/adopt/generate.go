@@ -11,7 +11,6 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
@@ -73,8 +72,8 @@ func Generate(namespace, name string, found []Machine) (*Manifests, error) {
 		return nil, fmt.Errorf("the machines run Talos %s: %w", d.Cluster.Spec.ForProvider.Versions.Talos, err)
 	}
 	d.Secret = &corev1.Secret{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name + "-secrets"},
+		APIVersion: "v1", Kind: "Secret",
+		Namespace: namespace, Name: name + "-secrets",
 	}
 	data, err := bundle.Marshal()
 	if err != nil {
@@ -102,8 +101,8 @@ func sanitizeName(text string) string {
 
 func buildCluster(namespace, name string, first Machine, found []Machine) *v1alpha1.TalosCluster {
 	c := &v1alpha1.TalosCluster{
-		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosClusterKind},
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
+		APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosClusterKind,
+		Namespace: namespace, Name: name,
 	}
 	c.SetManagementPolicies(xpv2.ManagementPolicies{xpv2.ManagementActionObserve})
 	parsed, count := first.parsed, 0
@@ -168,8 +167,8 @@ func buildMachines(c *v1alpha1.TalosCluster, found []Machine) []MachineManifest 
 
 func buildMachine(c *v1alpha1.TalosCluster, m Machine) *v1alpha1.TalosMachine {
 	o := &v1alpha1.TalosMachine{
-		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosMachineKind},
-		ObjectMeta: metav1.ObjectMeta{Namespace: c.GetNamespace(), Name: sanitizeName(m.name())},
+		APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: v1alpha1.TalosMachineKind,
+		Namespace: c.GetNamespace(), Name: sanitizeName(m.name()),
 	}
 	o.SetManagementPolicies(xpv2.ManagementPolicies{xpv2.ManagementActionObserve})
 	p := &o.Spec.ForProvider

@@ -105,7 +105,7 @@ func (d *Manifests) buildPatches(of string, a adapt.Adaptation) []v1alpha1.Confi
 		key := fmt.Sprintf("patch.%s.%d.yaml", of, i)
 		d.Secret.StringData[key] = string(p.Data)
 		all = append(all, v1alpha1.ConfigPatch{SecretKeyRef: &xpv2.LocalSecretKeySelector{
-			LocalSecretReference: xpv2.LocalSecretReference{Name: d.Secret.GetName()}, Key: key,
+			Name: d.Secret.GetName(), Key: key,
 		}})
 	}
 	return all

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/ichorctl/yamlfile"
@@ -24,7 +22,7 @@ const (
 func (d *Manifests) topology() (*topology.TalosTopology, error) {
 	p := d.Cluster.Spec.ForProvider
 	t := &topology.TalosTopology{
-		TypeMeta:   metav1.TypeMeta{APIVersion: topology.SchemeGroupVersion.String(), Kind: topology.KindTopology},
+		APIVersion: topology.SchemeGroupVersion.String(), Kind: topology.KindTopology,
 		ObjectMeta: d.Cluster.ObjectMeta,
 		Spec: topology.TalosTopologySpec{
 			Endpoint: p.Endpoint, Versions: p.Versions, Installer: p.Installer, Network: p.Network, CertSANs: p.CertSANs, SecretsRef: p.SecretsRef,
@@ -42,7 +40,7 @@ func (d *Manifests) topology() (*topology.TalosTopology, error) {
 		}
 		listed := topology.Machine{
 			Name: name, Address: f.Address, Approved: true, UUID: f.UUID, HardwareAddress: f.HardwareAddress, HostnameSource: f.HostnameSource,
-			Settings: topology.Settings{Install: &f.Install, Installer: f.Installer, ConfigPatches: f.ConfigPatches},
+			Install: &f.Install, Installer: f.Installer, ConfigPatches: f.ConfigPatches,
 		}
 		if hostname := cmp.Or(f.Hostname, m.GetName()); hostname != t.GetName()+"-"+name {
 			listed.Hostname = hostname

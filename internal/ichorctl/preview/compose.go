@@ -10,7 +10,6 @@ import (
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
@@ -27,7 +26,7 @@ const placeholderMark = "-#"
 var future = time.Unix(1<<40, 0)
 
 func clusterFor(t *topology.TalosTopology) *v1alpha1.TalosCluster {
-	c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: t.GetNamespace(), Name: t.GetName()}}
+	c := &v1alpha1.TalosCluster{Namespace: t.GetNamespace(), Name: t.GetName()}
 	c.Spec.ForProvider = roster.Cluster(t.Spec)
 	return c
 }
@@ -162,10 +161,9 @@ func (d *ClusterObjects) observeMachines(s planner.Spec, vms map[string]vm) []pl
 func (d *ClusterObjects) addMachine(t *topology.TalosTopology, r roster.Roster, e planner.Entry, c *groupClass, before ClusterObjects) {
 	name := r.Spec.ObjectName(e.Name)
 	was, v := before.Machines[name], d.vms[name]
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{
+	m := &v1alpha1.TalosMachine{
 		Namespace: t.GetNamespace(), Name: strings.Replace(name, placeholderMark, "-", 1),
-		Labels: map[string]string{topology.LabelTopology: t.GetName(), topology.LabelPool: e.Pool},
-	}}
+		Labels: map[string]string{topology.LabelTopology: t.GetName(), topology.LabelPool: e.Pool}}
 	settings, keepsSettings := machineclass.Settings{Install: v1alpha1.MachineInstall{Disk: "/dev/sda"}}, false
 	switch isUnavailable := func(p planner.Pool) bool { return p.Name == e.Pool && p.IsUnavailable }; {
 	case e.Source == planner.Kept && slices.ContainsFunc(r.Spec.Pools, isUnavailable) && !d.wiped[name]:

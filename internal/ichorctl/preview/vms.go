@@ -52,7 +52,7 @@ func (d *ClusterObjects) existingVMs(cluster string) map[string]vm {
 	all := map[string]vm{}
 	for name, m := range d.Machines {
 		if hasVM(m) {
-			all[name] = vm{VMStatus: topology.VMStatus{Machine: strings.TrimPrefix(name, cluster+"-"), Pool: m.GetLabels()[topology.LabelPool]}}
+			all[name] = vm{Machine: strings.TrimPrefix(name, cluster+"-"), Pool: m.GetLabels()[topology.LabelPool]}
 		}
 	}
 	if d.Stored != nil {
@@ -163,7 +163,7 @@ func changedPaths(prefix string, a, b map[string]any) []string {
 // has no group.
 func (v vm) observe(c *groupClass, hasMachine bool) planner.VM {
 	o := planner.VM{
-		Name: v.Machine, Class: v.Class, Pool: v.Pool, Role: planner.Worker, History: planner.History{Phase: planner.Pending}, At: v.Machine,
+		Name: v.Machine, Class: v.Class, Pool: v.Pool, Role: planner.Worker, Phase: planner.Pending, At: v.Machine,
 		Report: sampleReport, Outdated: v.effect == ReplacesVM, Referenced: true, Controlled: true, Deleting: v.State == topology.ReasonDeleting,
 		Placement: v.placement(),
 	}
@@ -205,7 +205,7 @@ func (d *ClusterObjects) markVMs(t *topology.TalosTopology, pool string, c *grou
 		d.vms[name] = v
 	}
 	for _, added := range created {
-		v := vm{VMStatus: topology.VMStatus{Machine: added.Name, Pool: pool, Class: added.Class}, effect: CreatesVM, isSample: true}
+		v := vm{Machine: added.Name, Pool: pool, Class: added.Class, effect: CreatesVM, isSample: true}
 		v.FailureDomain, v.AssignedAddress, v.TalosVersion = added.FailureDomain, added.AssignedAddress, added.TalosVersion
 		_, v.Revision = c.render(c.use, v)
 		d.vms[t.GetName()+"-"+added.Name] = v

@@ -11,7 +11,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/ichorctl/pins"
 	"github.com/maesh/provider-ichor/internal/imagefactory"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/test/kit"
@@ -102,7 +101,7 @@ func machines(n int) []Machine {
 	for i := range n {
 		all = append(all, Machine{
 			Address: fmt.Sprintf("192.0.2.%d", 11+i), Disks: []talos.Disk{disk},
-			Hardware: pins.Hardware{UUID: fmt.Sprintf("4c4c4544-0044-4a10-8030-b9c04f3037%d", 10+i)},
+			UUID: fmt.Sprintf("4c4c4544-0044-4a10-8030-b9c04f3037%d", 10+i),
 		})
 	}
 	return all
@@ -190,10 +189,10 @@ func TestDefaultVersionsSuitAllMedia(t *testing.T) {
 	var found []Machine
 	for i, medium := range []string{"v1.14.1", "v1.12.11"} {
 		found = append(found, Machine{
-			Address:  fmt.Sprintf("192.0.2.%d", i+1),
-			Hardware: pins.Hardware{UUID: fmt.Sprintf("00000000-0000-4000-8000-%012d", i+1)},
-			Talos:    medium,
-			Disks:    []talos.Disk{disk},
+			Address: fmt.Sprintf("192.0.2.%d", i+1),
+			UUID:    fmt.Sprintf("00000000-0000-4000-8000-%012d", i+1),
+			Talos:   medium,
+			Disks:   []talos.Disk{disk},
 		})
 	}
 	got, err := Topology(t.Context(), Options{Name: "prod", Namespace: "metal"}, found)

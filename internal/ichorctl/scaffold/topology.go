@@ -12,8 +12,6 @@ import (
 	"strings"
 	"unicode"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
@@ -65,8 +63,8 @@ func Topology(ctx context.Context, w Options, found []Machine) (*topology.TalosT
 			"Specify it with --endpoint, for example: --endpoint https://192.0.2.10:6443")
 	}
 	t := &topology.TalosTopology{
-		TypeMeta:   metav1.TypeMeta{APIVersion: topology.SchemeGroupVersion.String(), Kind: topology.KindTopology},
-		ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: w.Name},
+		APIVersion: topology.SchemeGroupVersion.String(), Kind: topology.KindTopology,
+		Namespace: w.Namespace, Name: w.Name,
 	}
 	t.Spec.Endpoint = cmp.Or(w.Endpoint, "https://"+net.JoinHostPort(address.Host(found[0].Address), "6443"))
 	t.Spec.Versions.Talos = cmp.Or(w.Talos, defaultTalosVersion(found))
@@ -140,7 +138,7 @@ func buildMachines(found []Machine, controlPlanes int, hasOwnInstaller bool) []t
 		if i >= controlPlanes {
 			name = fmt.Sprint("worker-", i+1-controlPlanes)
 		}
-		all[i] = topology.Machine{Name: name, Address: m.Address, Approved: true, Settings: topology.Settings{Install: &install}}
+		all[i] = topology.Machine{Name: name, Address: m.Address, Approved: true, Install: &install}
 		all[i].UUID, all[i].HardwareAddress = pins.Identity(hardware, i)
 		if hasOwnInstaller {
 			all[i].Installer = m.installer()

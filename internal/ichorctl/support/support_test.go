@@ -142,35 +142,31 @@ func TestBundleContainsNoSecrets(t *testing.T) {
 	everything := strings.Join(whole, "\nnext: ")
 	patch := string(data) + "\nmachine:\n  registries:\n    config:\n      example.org:\n        auth:\n          password: " + password + "\n"
 	operation := `[{"op": "add", "path": "/machine/token", "value": ` + strconv.Quote(whole[0]) + `}]`
-	c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "prod", UID: "c", Annotations: map[string]string{
+	c := &v1alpha1.TalosCluster{Namespace: "metal", Name: "prod", UID: "c", Annotations: map[string]string{
 		corev1.LastAppliedConfigAnnotation: strconv.Quote(patch), "example.org/note": everything, "example.org/password": "short",
-	}}}
+	}}
 	for _, p := range []string{patch, operation, everything, "{" + password} {
 		c.Spec.ForProvider.ConfigPatches = append(c.Spec.ForProvider.ConfigPatches,
-			v1alpha1.ClusterConfigPatch{ConfigPatch: v1alpha1.ConfigPatch{Inline: p}})
+			v1alpha1.ClusterConfigPatch{Inline: p})
 	}
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "crossplane-system",
-			Name:      "provider-ichor-1",
-			Labels:    map[string]string{providerLabel: "provider-ichor"},
-		},
+		Namespace: "crossplane-system",
+		Name:      "provider-ichor-1",
+		Labels:    map[string]string{providerLabel: "provider-ichor"},
 		Spec: corev1.PodSpec{Containers: []corev1.Container{{
 			Name: "package-runtime", Env: []corev1.EnvVar{{Name: "PROXY_PASSWORD", Value: "short"}}, Args: []string{"--token=short"},
 		}}},
 	}
 	event := &corev1.Event{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "metal",
-			Name:      "e",
-		},
+		Namespace:      "metal",
+		Name:           "e",
 		InvolvedObject: corev1.ObjectReference{Kind: "TalosCluster", Name: "prod", UID: "c"},
 		Reason:         "CannotObserve",
 		Message:        "it says " + strconv.Quote(everything) + " and " + password,
 	}
 	secret := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "prod-talos-pki"},
-		Data:       map[string][]byte{"secrets.yaml": data},
+		Namespace: "metal", Name: "prod-talos-pki",
+		Data: map[string][]byte{"secrets.yaml": data},
 	}
 
 	source := Source{
@@ -224,11 +220,11 @@ func TestCollect(t *testing.T) {
 	lock, other := &coordinationv1.Lease{ObjectMeta: at("prod-lock")}, &coordinationv1.Lease{ObjectMeta: at("somebody-else")}
 	lock.Labels = map[string]string{v1alpha1.LabelCluster: "prod"}
 	stranger := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "crossplane-system", Name: "provider-aws", Labels: map[string]string{providerLabel: "aws"}},
+		Namespace: "crossplane-system", Name: "provider-aws", Labels: map[string]string{providerLabel: "aws"},
 	}
 	kube := dynamicfake.NewSimpleDynamicClientWithCustomListKinds(scheme(t), lists, &v1alpha1.TalosCluster{ObjectMeta: at("prod")},
 		&v1alpha1.TalosCluster{ObjectMeta: at("test")}, machine("cp-1", "prod"), machine("cp-2", "test"), lock, other, stranger,
-		&v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}})
+		&v1alpha1.ClusterProviderConfig{Name: "default"})
 	kube.PrependReactor("list", "*", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		switch r := a.GetResource(); r.Resource {
 		case "secrets":

@@ -21,7 +21,7 @@ func condition(t xpv2.ConditionType, s corev1.ConditionStatus, reason xpv2.Condi
 
 // waits is a machine whose change waits.
 func waits(name string, reason xpv2.ConditionReason, message string) v1alpha1.TalosMachine {
-	m := v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	m := v1alpha1.TalosMachine{Name: name}
 	m.Spec.ForProvider = v1alpha1.TalosMachineParameters{
 		ClusterRef: &v1alpha1.ClusterReference{Name: "prod"}, Approved: true, Role: v1alpha1.RoleControlPlane,
 	}
@@ -36,7 +36,7 @@ func blockedBy(blockers ...v1alpha1.DrainBlocker) v1alpha1.TalosMachine {
 }
 
 func cluster(holder string, conditions ...xpv2.Condition) v1alpha1.TalosCluster {
-	c := v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Name: "prod"}}
+	c := v1alpha1.TalosCluster{Name: "prod"}
 	c.Status.State = v1alpha1.StateChanging
 	c.SetConditions(condition(xpv2.TypeReady, corev1.ConditionTrue, "", ""), condition(v1alpha1.TypeEtcdHealthy, corev1.ConditionTrue, "", ""))
 	c.SetConditions(conditions...)
@@ -47,7 +47,7 @@ func cluster(holder string, conditions ...xpv2.Condition) v1alpha1.TalosCluster 
 }
 
 func operation(name string, conditions ...xpv2.Condition) v1alpha1.TalosOperation {
-	o := v1alpha1.TalosOperation{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	o := v1alpha1.TalosOperation{Name: name}
 	o.Spec.ClusterRef.Name = "prod"
 	o.Status.SetConditions(conditions...)
 	return o

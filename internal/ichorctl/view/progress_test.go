@@ -54,7 +54,7 @@ func TestRemovalProgressUsesUserFacingSteps(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{DeletionTimestamp: &metav1.Time{Time: testNow}}}
+			m := &v1alpha1.TalosMachine{DeletionTimestamp: &metav1.Time{Time: testNow}}
 			m.Spec.ForProvider.Role = v1alpha1.RoleControlPlane
 			if tc.role != "" {
 				m.Spec.ForProvider.Role = tc.role
@@ -71,7 +71,7 @@ func TestRemovalProgressUsesUserFacingSteps(t *testing.T) {
 func TestEventsAreFilteredByClusterAndSorted(t *testing.T) {
 	event := func(object string, at time.Time) corev1.Event {
 		return corev1.Event{
-			ObjectMeta:     metav1.ObjectMeta{Namespace: "metal"},
+			Namespace:      "metal",
 			InvolvedObject: corev1.ObjectReference{Kind: v1alpha1.TalosMachineKind, Name: object}, Reason: "MachineReboot",
 			LastTimestamp: metav1.NewTime(at),
 		}
@@ -81,10 +81,10 @@ func TestEventsAreFilteredByClusterAndSorted(t *testing.T) {
 	series.Series = &corev1.EventSeries{Count: 3, LastObservedTime: metav1.NewMicroTime(testNow)}
 	elsewhere := event("cp-1", testNow)
 	elsewhere.Namespace = "other"
-	machine := v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "cp-1"}}
+	machine := v1alpha1.TalosMachine{Namespace: "metal", Name: "cp-1"}
 	machine.Spec.ForProvider.ClusterRef = &v1alpha1.ClusterReference{Name: "prod"}
 	o := Objects{
-		Clusters: []v1alpha1.TalosCluster{{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: "prod"}}},
+		Clusters: []v1alpha1.TalosCluster{{Namespace: "metal", Name: "prod"}},
 		Machines: []v1alpha1.TalosMachine{machine},
 		Events:   []corev1.Event{event("cp-1", testNow.Add(-time.Minute)), event("cp-9", testNow), elsewhere, series},
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/state"
 )
 
 // A VM describes a resource that a topology created from a TalosMachineClass.
@@ -94,7 +93,7 @@ func pendingClusterOf(t *Topology, machines []*v1alpha1.TalosMachine, now time.T
 	c.SetName(t.GetName())
 	c.SetDeletionTimestamp(t.GetDeletionTimestamp())
 	c.Spec.ForProvider.Endpoint, c.Spec.ForProvider.Versions = cmp.Or(t.Spec.Endpoint, t.Status.Endpoint), t.Spec.Versions
-	v := clusterOf(source{Cluster: state.Cluster{TalosCluster: c, Machines: machines}, topology: t, now: now}, nil)
+	v := clusterOf(source{TalosCluster: c, Machines: machines, topology: t, now: now}, nil)
 	v.Talos = cmp.Or(t.Spec.Versions.Talos, t.Status.Versions.Talos)
 	v.Kubernetes = cmp.Or(t.Spec.Versions.Kubernetes, t.Status.Versions.Kubernetes)
 	status := summarizePending(t)

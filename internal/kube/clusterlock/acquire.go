@@ -7,10 +7,10 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"uuid"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/apimachinery/pkg/util/uuid"
 )
 
 // Acquire takes the exclusive lock for h, or renews it if h already holds it, also after a restart. It returns a *HeldError if the lock
@@ -74,7 +74,7 @@ func (l *Locks) enter(ctx context.Context, key types.NamespacedName, h Holder, l
 func (l *Locks) take(
 	ctx context.Context, key types.NamespacedName, h Holder, alone bool, enter func(State, Slot) (State, error),
 ) (*Held, error) {
-	want := Slot{Info: Info{Holder: h}, Session: string(uuid.NewUUID())}
+	want := Slot{Holder: h, Session: uuid.New().String()}
 	lease, err := l.change(ctx, key, func(lease *coordinationv1.Lease, now State) (*State, error) {
 		if lease.GetDeletionTimestamp() != nil {
 			return nil, fmt.Errorf("cannot take lock %q: its Lease is being deleted and is blocked by finalizers %q",

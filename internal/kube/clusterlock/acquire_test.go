@@ -57,12 +57,10 @@ func TestAcquireRecordsHolder(t *testing.T) {
 func TestAcquirePreservesForeignLeaseMetadata(t *testing.T) {
 	a := newAPI(
 		&coordinationv1.Lease{
-			ObjectMeta: metav1.ObjectMeta{
-				Namespace:   "ns",
-				Name:        key.Name,
-				Labels:      map[string]string{"theirs": "x"},
-				Annotations: map[string]string{"theirs": "y"},
-			},
+			Namespace:   "ns",
+			Name:        key.Name,
+			Labels:      map[string]string{"theirs": "x"},
+			Annotations: map[string]string{"theirs": "y"},
 		},
 	)
 	locks := a.process(fakeClock())
@@ -395,8 +393,8 @@ func TestLeaseThatIsBeingDeletedIsNotTaken(t *testing.T) {
 func TestUnparsableHolderStillHoldsLock(t *testing.T) {
 	a, clk := newAPI(
 		&coordinationv1.Lease{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: key.Name},
-			Spec:       coordinationv1.LeaseSpec{HolderIdentity: ptr.To("somebody")},
+			Namespace: "ns", Name: key.Name,
+			Spec: coordinationv1.LeaseSpec{HolderIdentity: new("somebody")},
 		},
 	), fakeClock()
 	l := a.process(clk)

@@ -55,8 +55,8 @@ func decode(lease *coordinationv1.Lease) State {
 		kind, uid = "unknown holder", identity
 	}
 	irreversible, marked := a[annotationIrreversible]
-	one := Slot{Session: a[annotationSession], version: string(lease.GetUID()) + "/" + lease.GetResourceVersion()}
-	one.Holder = Holder{Kind: kind, Name: cmp.Or(a[annotationName], identity), UID: types.UID(uid), Purpose: a[annotationPurpose]}
+	one := Slot{Session: a[annotationSession], version: string(lease.GetUID()) + "/" + lease.GetResourceVersion(),
+		Holder: Holder{Kind: kind, Name: cmp.Or(a[annotationName], identity), UID: types.UID(uid), Purpose: a[annotationPurpose]}}
 	one.Holder.Part = types.UID(a[annotationPart])
 	one.Irreversible = marked && irreversible != "false"
 	if t := lease.Spec.AcquireTime; t != nil {
@@ -97,7 +97,7 @@ func encode(lease *coordinationv1.Lease, s State, now time.Time) error {
 	before := ptr.Deref(lease.Spec.HolderIdentity, "")
 	lease.Spec.HolderIdentity, lease.Spec.AcquireTime = nil, nil
 	lease.Spec.LeaseDurationSeconds = ptr.To(int32(leaseDuration / time.Second))
-	lease.Spec.RenewTime = ptr.To(metav1.NewMicroTime(now))
+	lease.Spec.RenewTime = new(metav1.NewMicroTime(now))
 	if len(s.Holders) == 0 {
 		return nil
 	}
@@ -119,9 +119,9 @@ func encode(lease *coordinationv1.Lease, s State, now time.Time) error {
 		return err
 	}
 	if before != "" && before != identity {
-		lease.Spec.LeaseTransitions = ptr.To(ptr.Deref(lease.Spec.LeaseTransitions, 0) + 1)
+		lease.Spec.LeaseTransitions = new(ptr.Deref(lease.Spec.LeaseTransitions, 0) + 1)
 	}
-	lease.Spec.HolderIdentity, lease.Spec.AcquireTime = &identity, ptr.To(metav1.NewMicroTime(first.Since))
+	lease.Spec.HolderIdentity, lease.Spec.AcquireTime = &identity, new(metav1.NewMicroTime(first.Since))
 	return nil
 }
 
@@ -141,7 +141,7 @@ func (l *Locks) read(ctx context.Context, key types.NamespacedName) (*coordinati
 	lease := &coordinationv1.Lease{}
 	err := l.reader.Get(ctx, key, lease)
 	if kerrors.IsNotFound(err) {
-		lease = &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name}}
+		lease = &coordinationv1.Lease{Namespace: key.Namespace, Name: key.Name}
 	} else if err != nil {
 		return nil, State{}, fmt.Errorf("cannot read Lease %q: %w", key.Name, err)
 	}
@@ -203,8 +203,8 @@ func (l *Locks) write(ctx context.Context, key types.NamespacedName, lease *coor
 // delete deletes the Lease only if its UID and resourceVersion are unchanged.
 func (l *Locks) delete(ctx context.Context, key types.NamespacedName, lease *coordinationv1.Lease) error {
 	err := l.client.Delete(ctx, lease, client.Preconditions(metav1.Preconditions{
-		UID:             ptr.To(lease.GetUID()),
-		ResourceVersion: ptr.To(lease.GetResourceVersion()),
+		UID:             new(lease.GetUID()),
+		ResourceVersion: new(lease.GetResourceVersion()),
 	}))
 	if kerrors.IsConflict(err) {
 		return errRace

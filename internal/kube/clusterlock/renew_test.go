@@ -177,8 +177,7 @@ func TestRenewWhileReportsIgnoredLockLoss(t *testing.T) {
 			time.Sleep(10 * time.Minute)
 			return nil
 		})
-		var lost *LostError
-		if !errors.As(err, &lost) {
+		if _, ok := errors.AsType[*LostError](err); !ok {
 			t.Errorf("error = %v", err)
 		}
 	})

@@ -10,9 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	"k8s.io/apimachinery/pkg/api/validation"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/internal/test/fuzz"
 )
@@ -20,7 +18,7 @@ import (
 // largestSlot has the longest name that Kubernetes allows, and every optional field.
 func largestSlot(i int) Slot {
 	uid := fmt.Sprintf("%036d", i)
-	return Slot{Session: uid, Beat: 1_000_000, Info: Info{
+	return Slot{Session: uid, Beat: 1_000_000,
 		Holder: Holder{
 			Kind:    "TalosOperation",
 			Name:    strings.Repeat("n", 253),
@@ -28,8 +26,7 @@ func largestSlot(i int) Slot {
 			Part:    types.UID(uid),
 			Purpose: strings.Repeat("p", 32),
 		},
-		Since: time.Unix(1, 123456789).In(time.FixedZone("", 3600)), Irreversible: true,
-	}}
+		Since: time.Unix(1, 123456789).In(time.FixedZone("", 3600)), Irreversible: true}
 }
 
 func TestLeaseStaysWithinTheAnnotationLimit(t *testing.T) {
@@ -74,8 +71,8 @@ func FuzzDecode(f *testing.F) {
 	fuzz.Seed(f, 300, slots, "[]", "null")
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s := decode(&coordinationv1.Lease{
-			ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{annotationSharedHolders: string(data), annotationWaiting: string(data)}},
-			Spec:       coordinationv1.LeaseSpec{HolderIdentity: ptr.To(sharedIdentity)},
+			Annotations: map[string]string{annotationSharedHolders: string(data), annotationWaiting: string(data)},
+			Spec:        coordinationv1.LeaseSpec{HolderIdentity: new(sharedIdentity)},
 		})
 		if len(s.Holders) == 0 {
 			t.Errorf("a Lease with the holders %q is free", data)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -239,7 +238,7 @@ func TestPanicIsAnError(t *testing.T) {
 }
 
 func machine(name, uid string) *v1alpha1.TalosMachine {
-	return &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: name, UID: types.UID(uid)}}
+	return &v1alpha1.TalosMachine{Namespace: "metal", Name: name, UID: types.UID(uid)}
 }
 
 func newAPI(t *testing.T, f interceptor.Funcs, objects ...client.Object) client.WithWatch {

@@ -40,7 +40,7 @@ func machines(n int) *fleet {
 	f := &fleet{machines: map[string]*v1alpha1.TalosMachine{}}
 	for i := range n {
 		name := fmt.Sprintf("m-%05d", i)
-		m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: name}}
+		m := &v1alpha1.TalosMachine{Namespace: "metal", Name: name}
 		m.Spec.ForProvider.Approved = true
 		m.SetConditions(xpv2.Available())
 		f.names = append(f.names, name)
@@ -115,7 +115,7 @@ func TestIdleObjectsDoNotDelayOthers(t *testing.T) {
 			take()
 		}
 		request := func(name string) reconcile.Request {
-			return reconcile.Request{NamespacedName: client.ObjectKey{Namespace: "metal", Name: name}}
+			return reconcile.Request{Namespace: "metal", Name: name}
 		}
 		zero := 0
 		for range 4 { // Its backoff is long by now.

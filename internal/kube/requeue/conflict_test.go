@@ -8,7 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -64,7 +63,7 @@ func TestConflictIsRetriedSoon(t *testing.T) {
 					},
 				}).Build()
 				hints := NewHints(0)
-				pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "p"}}
+				pod := &corev1.Pod{Namespace: "n", Name: "p"}
 				hints.Set(client.ObjectKeyFromObject(pod))
 
 				err := do(hints.Manager(clientManager{client: inner}).GetClient(), pod)
@@ -110,7 +109,7 @@ func TestStatusIsWrittenIfItChanges(t *testing.T) {
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
 			writes := 0
-			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "n", Name: "p"}, Status: corev1.PodStatus{Message: "old"}}
+			pod := &corev1.Pod{Namespace: "n", Name: "p", Status: corev1.PodStatus{Message: "old"}}
 			inner := fake.NewClientBuilder().WithObjects(pod).WithInterceptorFuncs(interceptor.Funcs{
 				Get: func(ctx context.Context, c client.WithWatch, key client.ObjectKey, o client.Object, opts ...client.GetOption) error {
 					if tc.unread != nil {

@@ -8,7 +8,6 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	testclock "k8s.io/utils/clock/testing"
@@ -35,7 +34,7 @@ func TestRecorder(t *testing.T) {
 	r := NewRecorder(heard{messages: &got}, clk)
 
 	object := func(name string, uid types.UID) runtime.Object {
-		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: name, UID: uid}}
+		return &corev1.Secret{Namespace: "metal", Name: name, UID: uid}
 	}
 	one, two := object("cp-1", "1"), object("cp-2", "2")
 
@@ -68,7 +67,7 @@ func TestRecorder(t *testing.T) {
 
 func TestOmitStaleWarnings(t *testing.T) {
 	object := func(name, version string) *corev1.Secret {
-		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "metal", Name: name, ResourceVersion: version}}
+		return &corev1.Secret{Namespace: "metal", Name: name, ResourceVersion: version}
 	}
 	var got []string
 	r := OmitStaleWarnings(heard{messages: &got}, fake.NewClientBuilder().WithObjects(object("cp-1", "2")).Build())

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
@@ -35,7 +34,7 @@ func TestLargeConfigurationsTakeTurns(t *testing.T) {
 		}))
 		run := func(namespace, name string) (took, next time.Duration) {
 			began := time.Now()
-			result, _ := r.Reconcile(t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: name}})
+			result, _ := r.Reconcile(t.Context(), reconcile.Request{Namespace: namespace, Name: name})
 			return time.Since(began), result.RequeueAfter
 		}
 		go run("heavy", "first")
@@ -99,7 +98,7 @@ func TestSlowMachineKeepsNoSmallReservation(t *testing.T) {
 				t.Errorf("%s: the memory is free during the request: %t, and after it: %t", name, during, after)
 			}
 			return reconcile.Result{}, err
-		})).Reconcile(t.Context(), reconcile.Request{NamespacedName: types.NamespacedName{Namespace: "slow"}})
+		})).Reconcile(t.Context(), reconcile.Request{Namespace: "slow"})
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		}

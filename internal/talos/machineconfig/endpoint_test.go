@@ -145,7 +145,7 @@ func token(t *testing.T, s *labkube.APIServer) string {
 		t.Fatal(err)
 	}
 	accounts := client.CoreV1().ServiceAccounts(metav1.NamespaceDefault)
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{GenerateName: "pod-"}}
+	account := &corev1.ServiceAccount{GenerateName: "pod-"}
 	account, err = accounts.Create(t.Context(), account, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)

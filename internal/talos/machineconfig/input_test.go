@@ -62,8 +62,8 @@ func set(v reflect.Value) {
 		v.Set(reflect.MakeMap(v.Type()))
 		v.SetMapIndex(reflect.ValueOf("x"), value)
 	case reflect.Struct:
-		for i := range v.NumField() {
-			set(v.Field(i))
+		for _, field := range v.Fields() {
+			set(field)
 		}
 	default:
 		panic("a kind that no input has yet: " + v.Kind().String())

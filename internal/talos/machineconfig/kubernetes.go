@@ -106,11 +106,11 @@ func NextImages(desired, running *Config) (pods, kubelet []string) {
 // no tag.
 func versionOf(image string) string {
 	name, _, _ := strings.Cut(image, "@")
-	colon := strings.LastIndexByte(name, ':')
-	if colon < strings.LastIndexByte(name, '/') || colon < 0 {
+	_, tag, _ := strings.CutLast(name, ":")
+	if strings.Contains(tag, "/") {
 		return ""
 	}
-	return strings.TrimSuffix(strings.TrimSuffix(name[colon+1:], "-fat"), "-slim")
+	return strings.TrimSuffix(strings.TrimSuffix(tag, "-fat"), "-slim")
 }
 
 // keepNewerImages keeps each running Kubernetes image that is newer than the desired one, as after a manual upgrade. An older API server

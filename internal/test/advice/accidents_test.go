@@ -10,7 +10,6 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	admissionv1 "k8s.io/api/admission/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -66,7 +65,7 @@ func TestSharedPatchReachesControlPlanesFirst(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	patch := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "shared"}, Data: map[string]string{"patch": "machine: {sysctls: {a.b: '1'}}"},
+		Namespace: namespace, Name: "shared", Data: map[string]string{"patch": "machine: {sysctls: {a.b: '1'}}"},
 	}
 	composing(1, func(s *topologyv1.TalosTopologySpec) {
 		w.must(w.Create(t.Context(), patch))

@@ -5,7 +5,6 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -25,10 +24,10 @@ func TestAdopt(t *testing.T) {
 	data, err := w.bundle.Marshal()
 	w.must(err)
 	w.must(w.Create(t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "prod-secrets"}, Data: map[string][]byte{connect.PKISecretKey: data},
+		Namespace: namespace, Name: "prod-secrets", Data: map[string][]byte{connect.PKISecretKey: data},
 	}))
 	w.create(&v1alpha1.TalosCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: cluster},
+		Namespace: namespace, Name: cluster,
 		Spec: v1alpha1.TalosClusterSpec{ManagedResourceSpec: managed(), ForProvider: v1alpha1.TalosClusterParameters{
 			Endpoint: "https://192.0.2.100:6443", ControlPlane: v1alpha1.ControlPlaneParameters{Count: 1},
 			Versions:   v1alpha1.ClusterVersions{Talos: talosVersion, Kubernetes: kubernetesVersion},

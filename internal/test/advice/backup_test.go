@@ -14,7 +14,6 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
@@ -29,7 +28,7 @@ import (
 var ageKey, _ = age.GenerateX25519Identity()
 
 func (w *world) createSecret(name string, data map[string][]byte) {
-	w.must(w.Create(w.t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Data: data}))
+	w.must(w.Create(w.t.Context(), &corev1.Secret{Namespace: namespace, Name: name, Data: data}))
 }
 
 // editStore changes the snapshot store of the provider config, and returns its directory.

@@ -9,7 +9,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
@@ -35,9 +34,9 @@ func labeledTemplate(cpus string) runtime.RawExtension {
 }
 
 func newClass(name string) *v1alpha1.TalosMachineClass {
-	return &v1alpha1.TalosMachineClass{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: classSpec{
+	return &v1alpha1.TalosMachineClass{Name: name, Spec: classSpec{
 		Approved: true, Namespaces: []string{namespace}, MaxMachines: 20, Install: *settings().Install,
-		Parameters: []v1alpha1.ClassParameter{{Name: "cpus", Type: v1alpha1.ParameterInteger, Default: ptr.To(intstr.FromInt(2))}},
+		Parameters: []v1alpha1.ClassParameter{{Name: "cpus", Type: v1alpha1.ParameterInteger, Default: new(intstr.FromInt(2))}},
 		VM: v1alpha1.ClassVM{
 			Template: vmTemplate("small"), DestroysDisk: true, AddressTimeout: &metav1.Duration{Duration: time.Minute},
 			VMExpressions: v1alpha1.VMExpressions{Address: "object.status.address", UUID: "object.status.uuid", Error: "object.status.failure"},
@@ -96,8 +95,8 @@ func withEndpoint(endpoint *v1alpha1.ClassEndpoint) func(*world) {
 		w.createClass(className)
 		w.editClass(func(s *classSpec) { s.Endpoint = endpoint })
 		w.topology = &topologyv1.TalosTopology{
-			TypeMeta:   metav1.TypeMeta{APIVersion: topologyv1.SchemeGroupVersion.String(), Kind: topologyv1.KindTopology},
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: cluster, UID: "topology"},
+			APIVersion: topologyv1.SchemeGroupVersion.String(), Kind: topologyv1.KindTopology,
+			Namespace: namespace, Name: cluster, UID: "topology",
 			Spec: topologyv1.TalosTopologySpec{
 				Versions:      v1alpha1.ClusterVersions{Talos: talosVersion, Kubernetes: kubernetesVersion},
 				ControlPlanes: topologyv1.ControlPlanes{Count: 1, From: &topologyv1.ClassSource{Class: className}},
@@ -192,11 +191,11 @@ var classStories = []story{
 		name: "ClassLimit",
 		begin: withClass(func(w *world, _ string) {
 			w.editClass(func(s *classSpec) { s.MaxMachines = 1 })
-			w.classPool().Replicas = ptr.To(2)
+			w.classPool().Replicas = new(2)
 		}),
 		told: vmsMessage, ends: hasRunningVMs,
 		ways: []follow{
-			{words: "Use fewer machines", do: editingPool(func(p *topologyv1.Pool) { p.Replicas = ptr.To(1) })},
+			{words: "Use fewer machines", do: editingPool(func(p *topologyv1.Pool) { p.Replicas = new(1) })},
 			{words: "have an administrator raise its spec.maxMachines", do: editingClass(func(s *classSpec) { s.MaxMachines = 2 })},
 		},
 	},
@@ -204,11 +203,11 @@ var classStories = []story{
 		name: "NoFreeAddress",
 		begin: withClass(func(w *world, _ string) {
 			w.editClass(func(s *classSpec) { s.Addresses = []string{"198.51.100.1-198.51.100.1"} })
-			w.classPool().Replicas = ptr.To(2)
+			w.classPool().Replicas = new(2)
 		}),
 		told: vmsMessage, ends: hasRunningVMs,
 		ways: []follow{
-			{words: "Use fewer machines", do: editingPool(func(p *topologyv1.Pool) { p.Replicas = ptr.To(1) })},
+			{words: "Use fewer machines", do: editingPool(func(p *topologyv1.Pool) { p.Replicas = new(1) })},
 			{
 				words: "have an administrator extend its spec.addresses",
 				do:    editingClass(func(s *classSpec) { s.Addresses[0] = "198.51.100.1-198.51.100.2" }),
@@ -230,11 +229,11 @@ var classStories = []story{
 		name: "TooManyLargeVMs",
 		begin: withClass(func(w *world, _ string) {
 			w.editClass(func(s *classSpec) { s.VM.Template = vmTemplate(strings.Repeat("x", 512<<10)) })
-			w.classPool().Replicas = ptr.To(4)
+			w.classPool().Replicas = new(4)
 		}),
 		told: vmsMessage, ends: hasRunningVMs,
 		ways: []follow{
-			{words: "Use fewer machines", do: editingPool(func(p *topologyv1.Pool) { p.Replicas = ptr.To(1) })},
+			{words: "Use fewer machines", do: editingPool(func(p *topologyv1.Pool) { p.Replicas = new(1) })},
 			{words: "a class with a smaller template", do: editingClass(func(s *classSpec) { s.VM.Template = vmTemplate("small") })},
 		},
 	},
@@ -268,7 +267,7 @@ var classStories = []story{
 		begin: withClass(editingPool(func(p *topologyv1.Pool) { p.From.Inventory, p.Replicas = "rack", nil })),
 		told:  validityMessage, ends: hasRunningVMs,
 		ways: []follow{{words: "set its replicas, and remove from.inventory", do: editingPool(func(p *topologyv1.Pool) {
-			p.From.Inventory, p.Replicas = "", ptr.To(1)
+			p.From.Inventory, p.Replicas = "", new(1)
 		})}},
 	},
 	{

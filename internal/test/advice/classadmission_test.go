@@ -6,7 +6,6 @@ import (
 
 	admissionv1 "k8s.io/api/admission/v1"
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
@@ -63,7 +62,7 @@ func submitClassPool(name string, replicas int) func(*world, string) {
 			ControlPlanes: topologyv1.ControlPlanes{Count: 1, From: &topologyv1.ClassSource{Class: className}},
 			Pools:         []topologyv1.Pool{newClassPool(name, replicas)},
 		}
-		t := topologyv1.TalosTopology{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: cluster}, Spec: spec}
+		t := topologyv1.TalosTopology{Namespace: namespace, Name: cluster, Spec: spec}
 		w.submit("/validate-topology", admissionv1.Create, t, nil)
 	}
 }
@@ -71,7 +70,7 @@ func submitClassPool(name string, replicas int) func(*world, string) {
 // submitNetwork returns the action that adds a network to a topology whose control plane uses the class. podCIDR may be empty.
 func submitNetwork(podCIDR string) func(*world, string) {
 	return func(w *world, _ string) {
-		old := topologyv1.TalosTopology{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: cluster}, Spec: topologyv1.TalosTopologySpec{
+		old := topologyv1.TalosTopology{Namespace: namespace, Name: cluster, Spec: topologyv1.TalosTopologySpec{
 			Endpoint: "https://192.0.2.100:6443", Versions: v1alpha1.ClusterVersions{Talos: talosVersion, Kubernetes: kubernetesVersion},
 			ControlPlanes: topologyv1.ControlPlanes{Count: 1, From: &topologyv1.ClassSource{Class: className}},
 		}}

@@ -8,7 +8,6 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -122,7 +121,7 @@ var pkiStories = []story{
 			{words: "Otherwise, rename the TalosCluster", do: func(w *world, _ string) {
 				c := w.cluster()
 				w.takeDown()
-				w.create(&v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "prod-2"}, Spec: c.Spec})
+				w.create(&v1alpha1.TalosCluster{Namespace: namespace, Name: "prod-2", Spec: c.Spec})
 			}, ends: func(w *world) bool {
 				c := &v1alpha1.TalosCluster{}
 				return w.get(c, "prod-2") && c.Status.AtProvider.ClusterID != ""
@@ -159,7 +158,7 @@ var pkiStories = []story{
 				c := w.cluster()
 				w.takeDown()
 				w.await("the cluster is gone", clusterGone)
-				w.create(&v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: cluster}, Spec: c.Spec})
+				w.create(&v1alpha1.TalosCluster{Namespace: namespace, Name: cluster, Spec: c.Spec})
 			}, ends: synced},
 		},
 	},
@@ -185,7 +184,7 @@ var pkiStories = []story{
 				s := w.pki()
 				w.lost(s)
 				w.must(w.Create(w.t.Context(), &corev1.Secret{
-					ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: s.GetName(), UID: "saved", Labels: s.GetLabels()}, Data: s.Data,
+					Namespace: namespace, Name: s.GetName(), UID: "saved", Labels: s.GetLabels(), Data: s.Data,
 				}))
 			}}},
 	},
@@ -196,8 +195,8 @@ func imported(then func(c *v1alpha1.TalosCluster, source *corev1.Secret)) func(w
 	return func(w *world) {
 		w.declareCluster(1)
 		source := &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "import", UID: "import"},
-			Data:       maps.Clone(w.pki().Data),
+			Namespace: namespace, Name: "import", UID: "import",
+			Data: maps.Clone(w.pki().Data),
 		}
 		w.lost(w.pki())
 		w.must(w.Create(w.t.Context(), source))
@@ -230,7 +229,7 @@ var importStories = []story{
 		name: "CredentialsSecretExists",
 		begin: func(w *world) {
 			w.grown(1, "cp-1")
-			w.must(w.Create(w.t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: cluster + "-team-credentials"}}))
+			w.must(w.Create(w.t.Context(), &corev1.Secret{Namespace: namespace, Name: cluster + "-team-credentials"}))
 			w.editCluster(func(c *v1alpha1.TalosCluster) {
 				c.Spec.ForProvider.Credentials = []v1alpha1.LimitedCredentials{{Name: "team", TalosRoles: []string{"os:reader"}}}
 			})
@@ -259,14 +258,14 @@ func somebodyElses(w *world) {
 	talosconfig, err := w.bundle.Talosconfig(cluster, []string{w.box("cp-1").Address}, time.Hour, w.clock.Now())
 	w.must(err)
 	w.must(w.Create(w.t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "import", UID: "import"},
-		Data:       map[string][]byte{"talosconfig": talosconfig, connect.PKISecretKey: w.pki().Data[connect.PKISecretKey]},
+		Namespace: namespace, Name: "import", UID: "import",
+		Data: map[string][]byte{"talosconfig": talosconfig, connect.PKISecretKey: w.pki().Data[connect.PKISecretKey]},
 	}))
 	config := &v1alpha1.ClusterProviderConfig{}
 	w.must(w.Get(w.t.Context(), types.NamespacedName{Name: "default"}, config))
 	config.Spec.Credentials.Source = xpv2.CredentialsSourceSecret
 	config.Spec.Credentials.SecretRef = &xpv2.SecretKeySelector{
-		SecretReference: xpv2.SecretReference{Namespace: namespace, Name: "import"}, Key: "talosconfig",
+		Namespace: namespace, Name: "import", Key: "talosconfig",
 	}
 	w.must(w.Update(w.t.Context(), config))
 	w.lost(w.pki())

@@ -12,7 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -78,9 +77,8 @@ func applied(name string) func(w *world) bool {
 // patchAll declares something for all machines that needs no reboot.
 func (w *world) patchAll(value string) {
 	w.editCluster(func(c *v1alpha1.TalosCluster) {
-		c.Spec.ForProvider.ConfigPatches = []v1alpha1.ClusterConfigPatch{{ConfigPatch: v1alpha1.ConfigPatch{
-			Inline: "machine: {sysctls: {vm.swappiness: \"" + value + "\"}}",
-		}}}
+		c.Spec.ForProvider.ConfigPatches = []v1alpha1.ClusterConfigPatch{{
+			Inline: "machine: {sysctls: {vm.swappiness: \"" + value + "\"}}"}}
 		c.Generation++ // As a real API server counts.
 	})
 }
@@ -247,7 +245,7 @@ var configStories = []story{
 		begin: func(w *world) {
 			w.grown(1, "cp-1", "w-1", "w-2", "w-3", "w-4")
 			w.editCluster(func(c *v1alpha1.TalosCluster) {
-				c.Spec.ForProvider.Rollout.MaxUnavailable = ptr.To(intstr.FromInt32(2))
+				c.Spec.ForProvider.Rollout.MaxUnavailable = new(intstr.FromInt32(2))
 			})
 			w.patchAll("1")
 		},

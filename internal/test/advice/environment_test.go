@@ -37,7 +37,6 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/record"
 	testclock "k8s.io/utils/clock/testing"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -184,7 +183,7 @@ func newWorld(t *testing.T) *world {
 	}}}
 	w.objects = kit.Objects(clientgoscheme.Scheme)
 	w.must(w.Create(t.Context(), &v1alpha1.ClusterProviderConfig{
-		ObjectMeta: metav1.ObjectMeta{Name: "default", UID: "default"},
+		Name: "default", UID: "default",
 		Spec: v1alpha1.ClusterProviderConfigSpec{
 			ProviderConfigSpec: v1alpha1.ProviderConfigSpec{Credentials: v1alpha1.ProviderCredentials{Source: xpv2.CredentialsSourceNone}},
 		},
@@ -242,7 +241,7 @@ func (d *desk) GetRESTMapper() apimeta.RESTMapper { return d.w.kinds }
 func (d *desk) GetCache() cache.Cache { return kit.Informers{From: d.Client} }
 
 func (d *desk) GetControllerOptions() config.Controller {
-	return config.Controller{SkipNameValidation: ptr.To(true)}
+	return config.Controller{SkipNameValidation: new(true)}
 }
 
 func (d *desk) GetEventRecorderFor(string) record.EventRecorder { return &record.FakeRecorder{} }
@@ -264,7 +263,7 @@ func (w *world) restart() {
 func (w *world) start() {
 	w.t.Helper()
 	w.others = nil
-	d := &desk{Manager: xpfake.Manager{Client: w.Client, Scheme: w.Scheme()}, w: w, server: crwebhook.NewServer(crwebhook.Options{})}
+	d := &desk{Client: w.Client, Scheme: w.Scheme(), w: w, server: crwebhook.NewServer(crwebhook.Options{})}
 	o := product.Options(w.t, time.Minute)
 	o.Clock, o.ManagementCA = w.clock, w.managementCA
 	in := entrance{w: w, connect: connect.New(w.Client, o.Pool, w.clock)}
@@ -484,7 +483,7 @@ func (w *world) admit(op admissionv1.Operation, o, old client.Object) error {
 func (w *world) review(path string, of *admissionv1.AdmissionRequest) error {
 	w.t.Helper()
 	review, err := json.Marshal(admissionv1.AdmissionReview{
-		TypeMeta: metav1.TypeMeta{APIVersion: "admission.k8s.io/v1", Kind: "AdmissionReview"}, Request: of,
+		APIVersion: "admission.k8s.io/v1", Kind: "AdmissionReview", Request: of,
 	})
 	w.must(err)
 	req := httptest.NewRequestWithContext(w.t.Context(), http.MethodPost, path, strings.NewReader(string(review)))

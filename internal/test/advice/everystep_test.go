@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -68,7 +67,7 @@ var workerWorkflows = map[string]workflow{
 		w.add("w-3", "w-4")
 		w.await("the workers have joined", ready("w-3", "w-4"))
 		w.editCluster(func(c *v1alpha1.TalosCluster) {
-			c.Spec.ForProvider.Rollout.MaxUnavailable = ptr.To(intstr.FromInt32(2))
+			c.Spec.ForProvider.Rollout.MaxUnavailable = new(intstr.FromInt32(2))
 		})
 		w.talos("v1.13.10")
 	},
@@ -117,7 +116,7 @@ func TestReplaceAtEveryStep(t *testing.T) {
 
 func replaceAtEveryStep(t *testing.T, victim string, start func(*world)) {
 	t.Helper()
-	for step := 0; step < patience; step++ {
+	for step := range patience {
 		w := newWorld(t)
 		start(w)
 		w.await("the workflow has reached "+victim, func(w *world) bool { return w.isChanging(victim) })

@@ -50,8 +50,8 @@ func (w *world) runDatabase() {
 	w.run("w-1", "db", func(p *corev1.Pod) { p.OwnerReferences[0].APIVersion = "db.example.org/v1" })
 	w.budget = 1
 	w.must(w.Kube.Tracker().Create(budgets, &policyv1.PodDisruptionBudget{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "db"},
-		Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "db"}}},
+		Namespace: "default", Name: "db",
+		Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "db"}}},
 	}, "default"))
 }
 
@@ -70,7 +70,7 @@ func TestRemovalFinishesWithDeadKubelet(t *testing.T) {
 	const node, gracePeriod = cluster + "-w-1", 5 * time.Minute
 	w.run(node, "web")
 	w.must(w.Kube.Tracker().Add(&storagev1.VolumeAttachment{
-		ObjectMeta: metav1.ObjectMeta{Name: "data"}, Spec: storagev1.VolumeAttachmentSpec{NodeName: node},
+		Name: "data", Spec: storagev1.VolumeAttachmentSpec{NodeName: node},
 	}))
 	w.nodeReady(node, corev1.ConditionUnknown)
 	var deadline time.Time

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -19,7 +18,7 @@ func (w *world) allowFactory() {
 	w.factory = imagefactory.New()
 	server := httptest.NewServer(w.factory)
 	w.t.Cleanup(server.Close)
-	config := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "factory"}}
+	config := &v1alpha1.ClusterProviderConfig{Name: "factory"}
 	config.Spec.ImageFactory, config.Spec.ImageFactoryURL = factoryHost, server.URL
 	w.must(w.Create(w.t.Context(), config))
 }
@@ -27,7 +26,7 @@ func (w *world) allowFactory() {
 // useFactory gives the cluster a namespaced ProviderConfig that names the factory of allowFactory.
 func (w *world) useFactory() {
 	w.must(w.Create(w.t.Context(), &v1alpha1.ProviderConfig{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "own"},
+		Namespace: namespace, Name: "own",
 		Spec: v1alpha1.ProviderConfigSpec{
 			Credentials: v1alpha1.ProviderCredentials{Source: xpv2.CredentialsSourceNone}, ImageFactory: factoryHost,
 		},
@@ -46,8 +45,8 @@ func (w *world) addCustomized() {
 }
 
 func (w *world) submitInstaller(i v1alpha1.Installer) {
-	m := topologyv1.Machine{}
-	m.Installer = &i
+	m := topologyv1.Machine{
+		Installer: &i}
 	w.submitMachine(m)
 }
 

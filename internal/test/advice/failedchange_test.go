@@ -42,7 +42,7 @@ func (w *world) expectNoChange(boxes ...string) {
 
 // perMachinePatch needs a reboot, and renders differently on each machine.
 var perMachinePatch = v1alpha1.ClusterConfigPatch{
-	ConfigPatch: v1alpha1.ConfigPatch{Inline: "machine: {env: {NODE_IP: '${address}'}}", Substitute: true},
+	Inline: "machine: {env: {NODE_IP: '${address}'}}", Substitute: true,
 }
 
 // TestFailedChangeStaysStoppedAfterReplacement lets cp-2 of a topology die in the reboot of a change that differs between the machines.
@@ -176,9 +176,8 @@ func TestPatchPrecedesThePullThatNeedsIt(t *testing.T) {
 			}
 			s := &w.topology.Spec
 			s.Versions, s.Rollout.AcceptDowntime = v1alpha1.ClusterVersions{Talos: tc.talos, Kubernetes: tc.kubernetes}, true
-			s.ConfigPatches = []v1alpha1.ClusterConfigPatch{{ConfigPatch: v1alpha1.ConfigPatch{
-				Inline: "machine: {registries: {mirrors: {'*': {endpoints: ['https://" + mirror + "']}}}}",
-			}}}
+			s.ConfigPatches = []v1alpha1.ClusterConfigPatch{{
+				Inline: "machine: {registries: {mirrors: {'*': {endpoints: ['https://" + mirror + "']}}}}"}}
 			w.await("w-1 has the mirror", func(w *world) bool { return strings.Contains(string(w.box("w-1").Active), mirror) })
 			w.await("the control plane is upgraded", func(w *world) bool {
 				return w.box("cp-1").Talos == tc.talos && strings.Contains(string(w.box("cp-1").Active), "kube-apiserver:"+tc.kubernetes)

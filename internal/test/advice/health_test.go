@@ -24,7 +24,7 @@ const (
 func (w *world) rollOut(format, value string) {
 	w.editCluster(func(c *v1alpha1.TalosCluster) {
 		c.Spec.ForProvider.Rollout.AcceptDowntime = true
-		c.Spec.ForProvider.ConfigPatches = []v1alpha1.ClusterConfigPatch{{ConfigPatch: v1alpha1.ConfigPatch{Inline: fmt.Sprintf(format, value)}}}
+		c.Spec.ForProvider.ConfigPatches = []v1alpha1.ClusterConfigPatch{{Inline: fmt.Sprintf(format, value)}}
 	})
 }
 

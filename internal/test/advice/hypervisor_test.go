@@ -11,7 +11,6 @@ import (
 	admissionv1 "k8s.io/api/admission/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/utils/ptr"
 
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -75,7 +74,7 @@ func (w *world) observeClasses(req *fnv1.RunFunctionRequest) {
 
 // applyVM creates or updates a VM. A new VM starts a machine in maintenance mode.
 func (w *world) applyVM(name string, u *unstructured.Unstructured) {
-	u.SetOwnerReferences([]metav1.OwnerReference{{Kind: topologyv1.KindTopology, UID: w.topology.GetUID(), Controller: ptr.To(true)}})
+	u.SetOwnerReferences([]metav1.OwnerReference{{Kind: topologyv1.KindTopology, UID: w.topology.GetUID(), Controller: new(true)}})
 	if u.GetName() == w.foreignVM {
 		w.submit("/class-resource-adopted", admissionv1.Update, u, nil)
 		w.syncError = "Unsynced resources: " + name

@@ -5,8 +5,6 @@ import (
 	"testing"
 
 	fnv1 "github.com/crossplane/function-sdk-go/proto/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -16,7 +14,7 @@ import (
 func (w *world) stock(inventory, name string, approved bool) {
 	w.t.Helper()
 	if w.inventory == nil {
-		w.inventory = &v1alpha1.TalosInventory{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: inventory}}
+		w.inventory = &v1alpha1.TalosInventory{Namespace: namespace, Name: inventory}
 	}
 	w.inventory.Spec.Machines = append(w.inventory.Spec.Machines,
 		v1alpha1.InventoryMachine{Name: name, Address: w.AddUnconfigured(name).Address, Approved: approved})
@@ -51,7 +49,7 @@ func (w *world) stocked(found map[string]*fnv1.Resources) {
 // taking has one more pool, which takes one machine from the inventory rack.
 func taking(s *topologyv1.TalosTopologySpec) {
 	s.Pools = append(s.Pools,
-		topologyv1.Pool{Name: "more", Settings: settings(), Replicas: ptr.To(1), From: &topologyv1.Source{Inventory: "rack"}})
+		topologyv1.Pool{Name: "more", Settings: settings(), Replicas: new(1), From: &topologyv1.Source{Inventory: "rack"}})
 }
 
 func hasEnough(w *world) bool {
@@ -92,7 +90,7 @@ var inventoryStories = []story{
 		ways: []follow{
 			{words: "Add machines to the inventory", do: func(w *world, _ string) { w.stock("rack", "m-2", true) }},
 			{words: "approve them", do: func(w *world, _ string) { w.inventory.Spec.Machines[0].Approved = true }},
-			{words: "lower replicas", do: func(w *world, _ string) { w.topology.Spec.Pools[1].Replicas = ptr.To(0) }},
+			{words: "lower replicas", do: func(w *world, _ string) { w.topology.Spec.Pools[1].Replicas = new(0) }},
 		},
 	},
 	{

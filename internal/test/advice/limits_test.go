@@ -15,7 +15,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/utils/ptr"
 
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -26,7 +25,7 @@ import (
 // submitPool asks the webhook about a topology with 500 workers that share one patch.
 func (w *world) submitPool(patch v1alpha1.ConfigPatch) {
 	w.t.Helper()
-	pool := topologyv1.Pool{Name: "pool", Settings: settings(), From: &topologyv1.Source{Inventory: "rack"}, Replicas: ptr.To(500)}
+	pool := topologyv1.Pool{Name: "pool", Settings: settings(), From: &topologyv1.Source{Inventory: "rack"}, Replicas: new(500)}
 	pool.ConfigPatches = []v1alpha1.ConfigPatch{patch}
 	w.submitTopology(pool)
 }
@@ -35,7 +34,7 @@ func (w *world) submitPool(patch v1alpha1.ConfigPatch) {
 func (w *world) submitTopology(pool topologyv1.Pool) {
 	w.t.Helper()
 	data, err := json.Marshal(topologyv1.TalosTopology{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: cluster},
+		Namespace: namespace, Name: cluster,
 		Spec: topologyv1.TalosTopologySpec{
 			Endpoint: "https://192.0.2.100:6443", Versions: v1alpha1.ClusterVersions{Talos: talosVersion, Kubernetes: kubernetesVersion},
 			Pools: []topologyv1.Pool{pool},
@@ -120,7 +119,7 @@ var limitStories = []story{
 			w.submitPool(v1alpha1.ConfigPatch{ConfigMapKeyRef: &v1alpha1.ConfigMapKeySelector{Name: "patches", Key: "pool"}})
 		}}, {words: "or secretKeyRef", do: func(w *world, _ string) {
 			w.submitPool(v1alpha1.ConfigPatch{SecretKeyRef: &xpv2.LocalSecretKeySelector{
-				LocalSecretReference: xpv2.LocalSecretReference{Name: "patches"}, Key: "pool",
+				Name: "patches", Key: "pool",
 			}})
 		}}},
 	},
@@ -137,7 +136,7 @@ var limitStories = []story{
 				}},
 			}}))
 			w.must(w.Create(w.t.Context(), &v1alpha1.ClusterProviderConfig{
-				ObjectMeta: metav1.ObjectMeta{Name: "policy"},
+				Name: "policy",
 				Spec: v1alpha1.ClusterProviderConfigSpec{
 					SnapshotPolicy: &v1alpha1.SnapshotPolicy{Endpoints: []string{w.serveS3("AllowedService")}},
 				},

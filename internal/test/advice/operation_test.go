@@ -17,7 +17,7 @@ import (
 func (w *world) operate(name string, kind v1alpha1.OperationKind, change func(*v1alpha1.TalosOperationSpec)) {
 	w.t.Helper()
 	op := &v1alpha1.TalosOperation{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
+		Namespace: namespace, Name: name,
 		Spec: v1alpha1.TalosOperationSpec{
 			Kind: kind, ClusterRef: v1alpha1.ClusterReference{Name: cluster}, Targets: v1alpha1.OperationTargets{Machines: []string{"w-1"}},
 		},

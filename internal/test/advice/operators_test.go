@@ -33,8 +33,8 @@ func (w *world) keepRunning(node, name string, changes ...func(*corev1.Pod)) {
 func (w *world) setBudget(name, label, value string, exists bool) {
 	if _ = w.Kube.Tracker().Delete(budgets, "default", name); exists { // It may not exist.
 		w.must(w.Kube.Tracker().Add(&policyv1.PodDisruptionBudget{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name},
-			Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{label: value}}},
+			Namespace: "default", Name: name,
+			Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{label: value}}},
 		}))
 	}
 }
@@ -69,10 +69,10 @@ func (w *world) runLonghorn(node string, hasLastReplica bool) {
 	source := corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: "driver.longhorn.io"}}
 	w.must(errors.Join(
 		w.Kube.Tracker().Add(&corev1.PersistentVolume{
-			ObjectMeta: metav1.ObjectMeta{Name: "files"}, Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: source},
+			Name: "files", Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: source},
 		}),
 		w.Kube.Tracker().Add(&corev1.PersistentVolumeClaim{
-			ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "files"}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "files"},
+			Namespace: "default", Name: "files", Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "files"},
 		})))
 	w.controllers = append(w.controllers, func() {
 		w.setBudget(instanceManager, componentLabel, instanceManager, !w.isCordoned(node) || w.pod("files") != nil || hasLastReplica)

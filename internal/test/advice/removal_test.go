@@ -14,7 +14,6 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
@@ -29,14 +28,12 @@ var (
 // run a pod on a Node. It belongs to a ReplicaSet unless it is changed.
 func (w *world) run(node, name string, changes ...func(*corev1.Pod)) {
 	p := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: "default",
-			Name:      name,
-			Labels:    map[string]string{"app": name},
-			OwnerReferences: []metav1.OwnerReference{{
-				APIVersion: "apps/v1", Kind: "ReplicaSet", Name: name, UID: "owner", Controller: ptr.To(true),
-			}},
-		},
+		Namespace: "default",
+		Name:      name,
+		Labels:    map[string]string{"app": name},
+		OwnerReferences: []metav1.OwnerReference{{
+			APIVersion: "apps/v1", Kind: "ReplicaSet", Name: name, UID: "owner", Controller: new(true),
+		}},
 		Spec:   corev1.PodSpec{NodeName: node},
 		Status: corev1.PodStatus{Phase: corev1.PodRunning},
 	}
@@ -50,8 +47,8 @@ func (w *world) deletePod(name string) { w.must(w.Kube.Tracker().Delete(pods, "d
 
 func (w *world) attach(node, volume string) {
 	w.must(w.Kube.Tracker().Add(&storagev1.VolumeAttachment{
-		ObjectMeta: metav1.ObjectMeta{Name: volume},
-		Spec:       storagev1.VolumeAttachmentSpec{NodeName: node, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &volume}},
+		Name: volume,
+		Spec: storagev1.VolumeAttachmentSpec{NodeName: node, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &volume}},
 	}))
 }
 
@@ -355,9 +352,9 @@ var drainStories = []story{
 			w.run("w-1", "web")
 			w.budget = 1
 			w.must(w.Kube.Tracker().Create(budgets, &policyv1.PodDisruptionBudget{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "web"},
-				Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}},
-				Status:     policyv1.PodDisruptionBudgetStatus{CurrentHealthy: 1, DesiredHealthy: 1},
+				Namespace: "default", Name: "web",
+				Spec:   policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}},
+				Status: policyv1.PodDisruptionBudgetStatus{CurrentHealthy: 1, DesiredHealthy: 1},
 			}, "default"))
 		}),
 		told: removalOf("w-1"), ends: gone("w-1"),
@@ -379,7 +376,7 @@ var drainStories = []story{
 		name: "EmptyDir",
 		begin: worker(func(w *world) {
 			w.run("w-1", "scratch", func(p *corev1.Pod) {
-				p.Spec.Volumes = []corev1.Volume{{Name: "scratch", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}}
+				p.Spec.Volumes = []corev1.Volume{{Name: "scratch", EmptyDir: &corev1.EmptyDirVolumeSource{}}}
 			})
 		}),
 		told: removalOf("w-1"), ends: gone("w-1"),

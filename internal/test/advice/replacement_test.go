@@ -337,8 +337,8 @@ var replacementStories = []story{
 		},
 		told: saysOf(topologyv1.TypeRemoval), ends: ready(cluster + "-cp-4"),
 		ways: []follow{{words: "list it again, and set unreachable.policy", do: func(w *world, _ string) {
-			cp2 := topologyv1.Machine{Name: "cp-2", Address: w.box("cp-2").Address, Approved: true}
-			cp2.Unreachable = removeMember
+			cp2 := topologyv1.Machine{Name: "cp-2", Address: w.box("cp-2").Address, Approved: true,
+				Unreachable: removeMember}
 			w.topology.Spec.ControlPlanes.Machines = append(w.topology.Spec.ControlPlanes.Machines, cp2)
 		}}},
 	},

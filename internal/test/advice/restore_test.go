@@ -429,7 +429,7 @@ var restoreStories = []story{
 				}
 				w.createSecret("age", map[string][]byte{"key": []byte(ageKey.String())})
 				w.editStore(func(s *v1alpha1.SnapshotStore) {
-					ref := xpv2.SecretKeySelector{SecretReference: xpv2.SecretReference{Namespace: namespace, Name: "age"}, Key: "key"}
+					ref := xpv2.SecretKeySelector{Namespace: namespace, Name: "age", Key: "key"}
 					s.Encryption = &v1alpha1.SnapshotEncryption{IdentitySecretRef: &ref}
 				})
 			},

@@ -37,7 +37,7 @@ func TestSettingIsRemovedBeforeARollback(t *testing.T) {
 	spec := &w.topology.Spec
 	spec.Rollout.AcceptDowntime, spec.Versions.Talos = true, "v1.13.10"
 	spec.ConfigPatches = []v1alpha1.ClusterConfigPatch{{
-		Scope: v1alpha1.PatchScopeControlPlane, ConfigPatch: v1alpha1.ConfigPatch{Inline: "machine: {sysctls: {" + setting + ": '7'}}"},
+		Scope: v1alpha1.PatchScopeControlPlane, Inline: "machine: {sysctls: {" + setting + ": '7'}}",
 	}}
 	w.await("w-1 has fallen back", func(w *world) bool { return rolledBackOf(worker)(w) && w.lease() == nil && w.runs("cp-1", setting) })
 

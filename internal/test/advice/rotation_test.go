@@ -90,8 +90,8 @@ func (w *world) publishRootCA() {
 		bundle, err = bundle.WithRotation(w.pki().Data[connect.PKIRotationKey])
 		w.must(err)
 		root := &corev1.ConfigMap{
-			ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "kube-root-ca.crt"},
-			Data:       map[string]string{"ca.crt": string(bundle.Secrets().Certs.K8s.Crt)},
+			Namespace: metav1.NamespaceSystem, Name: "kube-root-ca.crt",
+			Data: map[string]string{"ca.crt": string(bundle.Secrets().Certs.K8s.Crt)},
 		}
 		if w.Kube.Tracker().Add(root) != nil {
 			w.must(w.Kube.Tracker().Update(corev1.SchemeGroupVersion.WithResource("configmaps"), root, root.Namespace))
@@ -113,7 +113,7 @@ func (w *world) rotatesKubernetesCA() {
 // swapsKubernetesCA starts an unconfirmed rotation in a topology whose controller manager does not run.
 func swapsKubernetesCA(w *world) {
 	composing(1, unchanged, "cp-1")(w)
-	w.must(w.Kube.Tracker().Add(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "kube-root-ca.crt"}}))
+	w.must(w.Kube.Tracker().Add(&corev1.ConfigMap{Namespace: metav1.NamespaceSystem, Name: "kube-root-ca.crt"}))
 	w.rotates("authority", "Kubernetes")
 	w.editOperation("authority", func(s *v1alpha1.TalosOperationSpec) { s.Confirm = "" })
 	w.await("phase Swap has started", isInPhase("Kubernetes/Swap"))
@@ -237,11 +237,11 @@ var rotationStories = []story{
 			talosconfig, err := w.bundle.Talosconfig(cluster, nil, time.Hour, w.clock.Now())
 			w.must(err)
 			w.must(w.Create(w.t.Context(), &corev1.Secret{
-				ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "given"}, Data: map[string][]byte{"talosconfig": talosconfig},
+				Namespace: namespace, Name: "given", Data: map[string][]byte{"talosconfig": talosconfig},
 			}))
 			w.credentials(v1alpha1.ProviderCredentials{
 				Source: xpv2.CredentialsSourceSecret, SecretRef: &xpv2.SecretKeySelector{
-					SecretReference: xpv2.SecretReference{Namespace: namespace, Name: "given"}, Key: "talosconfig",
+					Namespace: namespace, Name: "given", Key: "talosconfig",
 				},
 			})
 		}),

@@ -111,7 +111,7 @@ func reservedAfterUpgrade(component, kubernetes, words string) story {
 
 func withPatch(scope v1alpha1.PatchScope, text string) func(*topologyv1.TalosTopologySpec) {
 	return func(s *topologyv1.TalosTopologySpec) {
-		s.ConfigPatches = []v1alpha1.ClusterConfigPatch{{Scope: scope, ConfigPatch: v1alpha1.ConfigPatch{Inline: text}}}
+		s.ConfigPatches = []v1alpha1.ClusterConfigPatch{{Scope: scope, Inline: text}}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -15,7 +16,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
@@ -136,9 +136,7 @@ func (w *world) apply(name string, s *structpb.Struct) {
 	} {
 		delete(annotations, owned)
 	}
-	for key, value := range want.GetAnnotations() {
-		annotations[key] = value
-	}
+	maps.Copy(annotations, want.GetAnnotations())
 	annotations[composedAs] = name
 	switch want := want.(type) {
 	case *v1alpha1.TalosCluster:
@@ -181,7 +179,7 @@ func (w *world) apply(name string, s *structpb.Struct) {
 			Kind:       topologyv1.KindTopology,
 			Name:       cluster,
 			UID:        w.topology.GetUID(),
-			Controller: ptr.To(true),
+			Controller: new(true),
 		},
 	})
 	if w.carriesOut(admissionv1.Create, now, nil) {
@@ -234,8 +232,8 @@ func composing(count int, change func(s *topologyv1.TalosTopologySpec), names ..
 // declareTopology declares the named control planes and one worker.
 func (w *world) declareTopology(count int, names ...string) {
 	w.topology = &topologyv1.TalosTopology{
-		TypeMeta:   metav1.TypeMeta{APIVersion: topologyv1.SchemeGroupVersion.String(), Kind: topologyv1.KindTopology},
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: cluster, UID: "topology"},
+		APIVersion: topologyv1.SchemeGroupVersion.String(), Kind: topologyv1.KindTopology,
+		Namespace: namespace, Name: cluster, UID: "topology",
 		Spec: topologyv1.TalosTopologySpec{
 			Endpoint: "https://192.0.2.100:6443", Versions: v1alpha1.ClusterVersions{Talos: talosVersion, Kubernetes: kubernetesVersion},
 			ControlPlanes: topologyv1.ControlPlanes{Count: count, Settings: settings()},

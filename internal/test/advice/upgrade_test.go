@@ -165,9 +165,8 @@ func TestRebootMode(t *testing.T) {
 func (w *world) patchEtcd(argument string) {
 	w.editCluster(func(c *v1alpha1.TalosCluster) {
 		c.Spec.ForProvider.ConfigPatches = []v1alpha1.ClusterConfigPatch{
-			{Scope: v1alpha1.PatchScopeControlPlane, ConfigPatch: v1alpha1.ConfigPatch{
-				Inline: "cluster: {etcd: {extraArgs: {" + argument + ": \"5000\"}}}",
-			}},
+			{Scope: v1alpha1.PatchScopeControlPlane,
+				Inline: "cluster: {etcd: {extraArgs: {" + argument + ": \"5000\"}}}"},
 		}
 		c.Generation++ // As a real API server counts.
 	})

@@ -159,9 +159,7 @@ func (w *world) orphan(name string) {
 func (w *world) declareCluster(count int) {
 	w.t.Helper()
 	c := &v1alpha1.TalosCluster{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: cluster, Annotations: map[string]string{meta.AnnotationKeyExternalName: w.bundle.ClusterID()},
-		},
+		Namespace: namespace, Name: cluster, Annotations: map[string]string{meta.AnnotationKeyExternalName: w.bundle.ClusterID()},
 		Spec: v1alpha1.TalosClusterSpec{
 			ManagedResourceSpec: managed(),
 			ForProvider: v1alpha1.TalosClusterParameters{
@@ -184,10 +182,8 @@ func (w *world) createPKI(annotations map[string]string) {
 	w.must(err)
 	annotations[v1alpha1.AnnotationTalosContract] = talosVersion
 	w.must(w.Create(w.t.Context(), &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: namespace, Name: connect.PKISecretName(cluster), UID: "pki", Finalizers: []string{v1alpha1.FinalizerPKI},
-			Labels: map[string]string{v1alpha1.LabelCluster: cluster}, Annotations: annotations,
-		},
+		Namespace: namespace, Name: connect.PKISecretName(cluster), UID: "pki", Finalizers: []string{v1alpha1.FinalizerPKI},
+		Labels: map[string]string{v1alpha1.LabelCluster: cluster}, Annotations: annotations,
 		Data: map[string][]byte{connect.PKISecretKey: data},
 	}))
 }
@@ -302,7 +298,7 @@ func (w *world) restoreEtcd(name string) {
 func (w *world) declare(b *box, changes ...func(*v1alpha1.TalosMachine)) {
 	w.t.Helper()
 	m := &v1alpha1.TalosMachine{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: b.Name},
+		Namespace: namespace, Name: b.Name,
 		Spec: v1alpha1.TalosMachineSpec{
 			ManagedResourceSpec: managed(),
 			ForProvider: v1alpha1.TalosMachineParameters{

@@ -6,7 +6,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/utils/ptr"
 
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -86,7 +85,7 @@ var vmStories = []story{
 	{
 		name: "AddressConflict",
 		begin: withVM(func(w *world, _ string) {
-			w.classPool().Replicas, w.stallsVMs = ptr.To(2), true
+			w.classPool().Replicas, w.stallsVMs = new(2), true
 			w.turn()
 			w.powerOff(firstVM)
 			old, successor := w.vm(firstVM), w.vm("more-2")
@@ -104,12 +103,12 @@ var vmStories = []story{
 	{
 		name: "RepairStopped",
 		begin: withVM(func(w *world, _ string) {
-			w.classPool().Repair = &topologyv1.Repair{After: metav1.Duration{Duration: time.Minute}, MaxUnhealthy: ptr.To(0)}
+			w.classPool().Repair = &topologyv1.Repair{After: metav1.Duration{Duration: time.Minute}, MaxUnhealthy: new(0)}
 			w.powerOff(firstVM)
 		}),
 		told: vmsMessage, ends: isRepaired,
 		ways: []follow{replaceFirstVM, {
-			words: "repair.maxUnhealthy is 0", do: editingPool(func(p *topologyv1.Pool) { p.Repair.MaxUnhealthy = ptr.To(1) }),
+			words: "repair.maxUnhealthy is 0", do: editingPool(func(p *topologyv1.Pool) { p.Repair.MaxUnhealthy = new(1) }),
 		}},
 	},
 	{
@@ -154,7 +153,7 @@ var vmStories = []story{
 		told: saysOf(topologyv1.TypeRemoval), ends: isVMDeleted(firstVM),
 		ways: []follow{
 			{words: "Fix the problem in the VMsReady condition", do: editingClass(func(s *classSpec) { s.MaxMachines = 2 })},
-			{words: "lower the number of machines", do: editingPool(func(p *topologyv1.Pool) { p.Replicas = ptr.To(0) })},
+			{words: "lower the number of machines", do: editingPool(func(p *topologyv1.Pool) { p.Replicas = new(0) })},
 		},
 	},
 	{
@@ -174,7 +173,7 @@ var vmStories = []story{
 	},
 	{
 		name:  "VMUsedElsewhere",
-		begin: withVM(func(w *world, _ string) { w.vm(firstVM).hasOtherUsage, w.classPool().Replicas = true, ptr.To(0) }),
+		begin: withVM(func(w *world, _ string) { w.vm(firstVM).hasOtherUsage, w.classPool().Replicas = true, new(0) }),
 		told:  vmsMessage, ends: isVMDeleted(firstVM),
 		ways: []follow{{words: "delete that Usage", do: func(w *world, _ string) { w.vm(firstVM).hasOtherUsage = false }}},
 	},

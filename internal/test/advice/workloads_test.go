@@ -223,14 +223,14 @@ func (d *database) provision(claim string) *corev1.PersistentVolumeClaim {
 	}
 	d.disks = append(d.disks, k)
 	c := &corev1.PersistentVolumeClaim{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: claim, UID: types.UID(k.volume)},
-		Spec:       corev1.PersistentVolumeClaimSpec{VolumeName: k.volume},
+		Namespace: "default", Name: claim, UID: types.UID(k.volume),
+		Spec: corev1.PersistentVolumeClaimSpec{VolumeName: k.volume},
 	}
 	term := corev1.NodeSelectorTerm{
 		MatchFields: []corev1.NodeSelectorRequirement{{Key: "metadata.name", Operator: corev1.NodeSelectorOpIn, Values: []string{k.node}}},
 	}
 	d.w.must(errors.Join(d.w.Kube.Tracker().Add(c), d.w.Kube.Tracker().Add(&corev1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{Name: k.volume},
+		Name: k.volume,
 		Spec: corev1.PersistentVolumeSpec{
 			ClaimRef:     &corev1.ObjectReference{Namespace: c.Namespace, Name: c.Name, UID: c.UID},
 			NodeAffinity: &corev1.VolumeNodeAffinity{Required: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{term}}},
@@ -263,7 +263,7 @@ type agentState struct {
 // runAgent starts the DaemonSet default/agent on all machines, and waits until its pods have settled.
 func (w *world) runAgent(fails func(*box) bool) *agent {
 	a := &agent{w: w, startDelay: 3, fails: fails, state: map[*box]*agentState{}}
-	w.must(w.Kube.Tracker().Add(&appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "agent", UID: "agent"}}))
+	w.must(w.Kube.Tracker().Add(&appsv1.DaemonSet{Namespace: "default", Name: "agent", UID: "agent"}))
 	w.controllers = append(w.controllers, a.reconcile)
 	w.wait(4)
 	return a

@@ -6,6 +6,7 @@ import (
 	"go/token"
 	"go/types"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -117,9 +118,7 @@ func (t *tree) parse(tb testing.TB, overlay map[string][]byte) {
 	if err != nil {
 		tb.Fatal(err)
 	}
-	for path, text := range overlay {
-		contents[path] = text
-	}
+	maps.Copy(contents, overlay)
 	for path, text := range contents {
 		syntax, err := parser.ParseFile(t.fset, path, text, parser.ImportsOnly|parser.ParseComments)
 		if err != nil {

@@ -155,8 +155,8 @@ func (c *readers) literal(n *ast.CompositeLit) {
 }
 
 func (c *readers) enclosing(stack []ast.Node) *types.Signature {
-	for i := len(stack) - 1; i >= 0; i-- {
-		switch f := stack[i].(type) {
+	for _, s := range slices.Backward(stack) {
+		switch f := s.(type) {
 		case *ast.FuncLit:
 			return c.pkg.TypesInfo.TypeOf(f).(*types.Signature)
 		case *ast.FuncDecl:

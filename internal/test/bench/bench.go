@@ -14,7 +14,6 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"github.com/go-logr/logr"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -191,7 +190,7 @@ func inLab(ctx context.Context, o Options, with lab.Options, measure func(contex
 	if err != nil {
 		return err
 	}
-	site := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	site := &v1alpha1.ClusterProviderConfig{Name: "default"}
 	site.Spec.Credentials.Source = xpv2.CredentialsSourceNone
 	if err := b.kube.Create(ctx, site); err != nil {
 		return fmt.Errorf("cannot create the ClusterProviderConfig: %w", err)

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -45,7 +44,7 @@ func (b *bench) measureBringUp(ctx context.Context) error {
 		return err
 	}
 	err = each(ctx, b.workers[there:], func(ctx context.Context, w worker) error {
-		m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: w.name}}
+		m := &v1alpha1.TalosMachine{Namespace: namespace, Name: w.name}
 		return b.kube.Patch(ctx, m, client.RawPatch(types.MergePatchType, []byte(`{"spec":{"forProvider":{"approved":true}}}`)))
 	})
 	if err != nil {

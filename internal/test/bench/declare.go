@@ -8,7 +8,6 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -57,13 +56,13 @@ func (w worker) endpoint() string {
 
 // found declares a cluster.
 func (b *bench) found(ctx context.Context, is cluster) error {
-	c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: b.namespace, Name: is.name, Labels: is.labels}}
+	c := &v1alpha1.TalosCluster{Namespace: b.namespace, Name: is.name, Labels: is.labels}
 	p := &c.Spec.ForProvider
 	p.Endpoint = is.endpoint
 	p.ControlPlane.Count = len(is.controlPlanes)
 	p.Versions.Talos, p.Versions.Kubernetes = talosVersion, kubernetesVersion
 	p.Network = &v1alpha1.ClusterNetwork{CNI: "none"} // A pod on each of thousands of nodes would keep both cores busy.
-	p.ConfigPatches = []v1alpha1.ClusterConfigPatch{{ConfigPatch: v1alpha1.ConfigPatch{Inline: "cluster: {proxy: {disabled: true}}"}}}
+	p.ConfigPatches = []v1alpha1.ClusterConfigPatch{{Inline: "cluster: {proxy: {disabled: true}}"}}
 	c.Spec.WriteConnectionSecretToReference = &xpv2.LocalSecretReference{Name: is.name + "-connection"}
 	if err := b.kube.Create(ctx, c); err != nil {
 		return fmt.Errorf("cannot create TalosCluster %q: %w", is.name, err)
@@ -152,9 +151,8 @@ func (b *bench) declare(ctx context.Context, cluster, name, address string, role
 }
 
 func unapproved(namespace, cluster, name, address string, role v1alpha1.MachineRole) *v1alpha1.TalosMachine {
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{
-		Namespace: namespace, Name: name, Annotations: map[string]string{v1alpha1.AnnotationAllowDelete: "true"},
-	}}
+	m := &v1alpha1.TalosMachine{
+		Namespace: namespace, Name: name, Annotations: map[string]string{v1alpha1.AnnotationAllowDelete: "true"}}
 	p := &m.Spec.ForProvider
 	p.ClusterRef = &v1alpha1.ClusterReference{Name: cluster}
 	p.Role, p.Address = role, address

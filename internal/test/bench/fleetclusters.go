@@ -93,7 +93,7 @@ func (f *fleet) adoptCluster(ctx context.Context, is *smallCluster) error {
 	p.SecretsRef = &v1alpha1.SecretsBundleReference{Name: meta.Name, TalosVersion: talosVersion}
 	c.Spec.WriteConnectionSecretToReference = &xpv2.LocalSecretReference{Name: meta.Name + "-connection"}
 	objects := []client.Object{
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: meta.Namespace}},
+		&corev1.Namespace{Name: meta.Namespace},
 		&corev1.Secret{ObjectMeta: meta, Data: map[string][]byte{"secrets.yaml": stored}}, c,
 	}
 	for i := range controlPlanes + workersPerCluster {

@@ -55,8 +55,8 @@ func (b *bench) measureRollout(ctx context.Context) error {
 		limit := intstr.FromString(r.together)
 		p.Rollout.MaxUnavailable = &limit
 		p.ConfigPatches = append(p.ConfigPatches, v1alpha1.ClusterConfigPatch{
-			Scope:       v1alpha1.PatchScopeWorker,
-			ConfigPatch: v1alpha1.ConfigPatch{Inline: `machine: {sysctls: {vm.swappiness: "1"}}`},
+			Scope:  v1alpha1.PatchScopeWorker,
+			Inline: `machine: {sysctls: {vm.swappiness: "1"}}`,
 		})
 	})
 	if err != nil {

@@ -123,16 +123,16 @@ func (t *tenants) run(ctx context.Context) error {
 // addTenant creates a namespace with a cluster of one control plane, and a snapshot store. host is the last byte of its endpoint.
 func (t *tenants) addTenant(ctx context.Context, name string, host int, store string, workers int) error {
 	keys := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: name, Name: "store"},
+		Namespace: name, Name: "store",
 		StringData: map[string]string{"accesskey": s3.AccessKey, "secretkey": s3.SecretKey},
 	}
-	config := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	config := &v1alpha1.ClusterProviderConfig{Name: name}
 	config.Spec.Credentials.Source = xpv2.CredentialsSourceNone
 	config.Spec.Snapshots = &v1alpha1.SnapshotStore{S3: &v1alpha1.SnapshotBucket{Endpoint: store, Bucket: bucket}}
 	config.Spec.Snapshots.S3.SecretRef.Namespace, config.Spec.Snapshots.S3.SecretRef.Name = name, keys.GetName()
 	t.namespace = name
 	errs := []error{
-		t.kube.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}), t.kube.Create(ctx, keys), t.kube.Create(ctx, config),
+		t.kube.Create(ctx, &corev1.Namespace{Name: name}), t.kube.Create(ctx, keys), t.kube.Create(ctx, config),
 		t.found(ctx, cluster{name: name, endpoint: fmt.Sprintf("https://127.20.0.%d:6443", host), controlPlanes: []string{name + "-cp"}}),
 		t.editCluster(ctx, name, func(c *v1alpha1.TalosCluster) {
 			c.SetProviderConfigReference(&xpv2.ProviderConfigReference{Kind: v1alpha1.ClusterProviderConfigKind, Name: name})
@@ -158,8 +158,8 @@ func (t *tenants) editCluster(ctx context.Context, name string, edit func(*v1alp
 
 func operation(tenant, name string, kind v1alpha1.OperationKind) *v1alpha1.TalosOperation {
 	return &v1alpha1.TalosOperation{
-		ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: name},
-		Spec:       v1alpha1.TalosOperationSpec{Kind: kind, ClusterRef: v1alpha1.ClusterReference{Name: tenant}},
+		Namespace: tenant, Name: name,
+		Spec: v1alpha1.TalosOperationSpec{Kind: kind, ClusterRef: v1alpha1.ClusterReference{Name: tenant}},
 	}
 }
 
@@ -236,7 +236,7 @@ func (t *tenants) addCheckedObjects(ctx context.Context) error {
 	}
 	data := map[string]string{"data": strings.Repeat("x", 100<<10)}
 	err = each(ctx, make([]struct{}, 499), func(ctx context.Context, _ struct{}) error { // The namespace already has one ConfigMap.
-		cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "large-"}, Data: data}
+		cm := &corev1.ConfigMap{GenerateName: "large-", Data: data}
 		_, err := workload.CoreV1().ConfigMaps(metav1.NamespaceDefault).Create(ctx, cm, metav1.CreateOptions{})
 		return err
 	})
@@ -261,12 +261,12 @@ func (t *tenants) addPatches(ctx context.Context) error {
 	manifest := "cluster:\n inlineManifests:\n - name: large\n   contents: |\n" + strings.Repeat(line, 1000<<10/len(line))
 	var patches []v1alpha1.ClusterConfigPatch
 	for name, patch := range map[string]string{"values": values.String(), "manifest": manifest} {
-		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: heavy, Name: name}, StringData: map[string]string{"patch": patch}}
+		s := &corev1.Secret{Namespace: heavy, Name: name, StringData: map[string]string{"patch": patch}}
 		if err := t.kube.Create(ctx, s); err != nil {
 			return err
 		}
-		ref := &xpv2.LocalSecretKeySelector{LocalSecretReference: xpv2.LocalSecretReference{Name: name}, Key: "patch"}
-		patches = append(patches, v1alpha1.ClusterConfigPatch{ConfigPatch: v1alpha1.ConfigPatch{SecretKeyRef: ref}})
+		ref := &xpv2.LocalSecretKeySelector{Name: name, Key: "patch"}
+		patches = append(patches, v1alpha1.ClusterConfigPatch{SecretKeyRef: ref})
 	}
 	return t.editCluster(ctx, heavy, func(c *v1alpha1.TalosCluster) {
 		c.Spec.ForProvider.ConfigPatches = append(c.Spec.ForProvider.ConfigPatches, patches...)

@@ -100,7 +100,7 @@ func (s *Suite) Recording() Recording {
 	defer s.mu.Unlock()
 	all := slices.Clone(s.recording)
 	for _, rpc := range slices.Sorted(maps.Keys(s.rpcs)) {
-		all = append(all, Observation{Key: Key{Section: coverageSection, Name: RPCPrefix + rpc}, Value: "called"})
+		all = append(all, Observation{Section: coverageSection, Name: RPCPrefix + rpc, Value: "called"})
 	}
 	return all
 }
@@ -115,7 +115,7 @@ func (s *Suite) noteRPC(method string) {
 
 // record stores the outcome of a call that is made only once.
 func (s *Suite) record(name, value string) {
-	s.recording = append(s.recording, Observation{Key: Key{Section: s.section, Name: name}, Value: value})
+	s.recording = append(s.recording, Observation{Section: s.section, Name: name, Value: value})
 }
 
 // observe records the results of all probes in a new section. Talos converges asynchronously, so it repeats the probes until their

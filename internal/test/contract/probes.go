@@ -25,7 +25,7 @@ type probe struct {
 // checks. The probes that may block wait together.
 func (m *machine) probeAll(ctx context.Context, raw *talosclient.Client) Recording {
 	observe := func(p probe) Observation {
-		return Observation{Key: Key{Section: m.suite.section, Name: p.name}, Value: m.suite.describe(p.run(ctx, m))}
+		return Observation{Section: m.suite.section, Name: p.name, Value: m.suite.describe(p.run(ctx, m))}
 	}
 	var round Recording
 	for _, p := range slices.Concat(machineProbes, kubernetesProbes, resourceProbes(raw)) {

@@ -221,8 +221,8 @@ func (c *Cluster) AddNode(m *Machine) { c.RegisterNode(m.Name, m.UUID) }
 func (c *Cluster) RegisterNode(name, uuid string, taints ...corev1.Taint) {
 	c.t.Helper()
 	node := &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
-		Spec:       corev1.NodeSpec{Taints: taints},
+		Name: name,
+		Spec: corev1.NodeSpec{Taints: taints},
 		Status: corev1.NodeStatus{
 			NodeInfo:   corev1.NodeSystemInfo{SystemUUID: uuid, KubeletVersion: c.KubeletVersion},
 			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},

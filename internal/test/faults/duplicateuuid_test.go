@@ -4,7 +4,6 @@ import (
 	"context"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 
@@ -51,7 +50,7 @@ func taken(w *world) {
 			xpv2.ManagementActionObserve, xpv2.ManagementActionCreate, xpv2.ManagementActionUpdate,
 		}
 	})
-	must(w.t, w.Delete(context.Background(), &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "twin"}}))
+	must(w.t, w.Delete(context.Background(), &v1alpha1.TalosMachine{Namespace: namespace, Name: "twin"}))
 	w.removed("twin")
 	w.fault("twin", false, simulator.FaultDuplicateUUID)
 	w.ready("cp-1")

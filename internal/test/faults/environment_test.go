@@ -151,16 +151,16 @@ func (w *world) create(o client.Object) {
 // declareCluster declares a cluster of so many control planes, with the site's decisions.
 func (w *world) declareCluster(controlPlanes int) {
 	w.t.Helper()
-	w.create(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}})
+	w.create(&corev1.Namespace{Name: namespace})
 	w.create(&v1alpha1.ClusterProviderConfig{
-		ObjectMeta: metav1.ObjectMeta{Name: "default"},
+		Name: "default",
 		Spec: v1alpha1.ClusterProviderConfigSpec{ProviderConfigSpec: v1alpha1.ProviderConfigSpec{
 			Credentials: v1alpha1.ProviderCredentials{Source: xpv2.CredentialsSourceNone},
 			Timeouts:    v1alpha1.Timeouts{Request: &metav1.Duration{Duration: requestTimeout}},
 		}},
 	})
 	w.create(&v1alpha1.TalosCluster{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName},
+		Namespace: namespace, Name: clusterName,
 		Spec: v1alpha1.TalosClusterSpec{
 			ManagedResourceSpec: xpv2.ManagedResourceSpec{WriteConnectionSecretToReference: &xpv2.LocalSecretReference{Name: connection}},
 			ForProvider: v1alpha1.TalosClusterParameters{
@@ -187,7 +187,7 @@ func (w *world) box(name string) *simulator.Machine {
 func (w *world) declare(name string, role v1alpha1.MachineRole, change ...func(*v1alpha1.TalosMachine)) {
 	w.t.Helper()
 	m := &v1alpha1.TalosMachine{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name},
+		Namespace: namespace, Name: name,
 		Spec: v1alpha1.TalosMachineSpec{ForProvider: v1alpha1.TalosMachineParameters{
 			ClusterRef: &v1alpha1.ClusterReference{Name: clusterName}, Role: role, Approved: true,
 			Address: w.box(name).Address().String(), Hostname: hostname(name), Install: v1alpha1.MachineInstall{Disk: "/dev/sda"},
@@ -261,7 +261,7 @@ func (w *world) remove(name string) {
 	w.change(name, func(m *v1alpha1.TalosMachine) {
 		metav1.SetMetaDataAnnotation(&m.ObjectMeta, v1alpha1.AnnotationAllowDelete, "true")
 	})
-	must(w.t, w.Delete(context.Background(), &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}))
+	must(w.t, w.Delete(context.Background(), &v1alpha1.TalosMachine{Namespace: namespace, Name: name}))
 }
 
 // removed waits until a machine is gone, and looks whether it is what it has to be then.

@@ -85,7 +85,7 @@ func (w *world) goesBack(name, version string) {
 	w.t.Helper()
 	w.editCluster(func(c *v1alpha1.TalosClusterParameters) { c.Rollout.Paused = "the new one is slow" })
 	w.create(&v1alpha1.TalosOperation{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "back"},
+		Namespace: namespace, Name: "back",
 		Spec: v1alpha1.TalosOperationSpec{
 			Kind: v1alpha1.OperationRollback, ClusterRef: v1alpha1.ClusterReference{Name: clusterName},
 			Targets: v1alpha1.OperationTargets{Machines: []string{name}},

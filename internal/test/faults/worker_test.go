@@ -14,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/intstr"
-	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -52,7 +51,7 @@ func worker(w *world) {
 			fault: "a pod with an emptyDir", reason: reasons.DrainBlocked, words: "scratch", then: untouched,
 			begin: func(w *world) {
 				w.runPod("scratch", func(p *corev1.Pod) {
-					p.Spec.Volumes = []corev1.Volume{{Name: "scratch", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}}
+					p.Spec.Volumes = []corev1.Volume{{Name: "scratch", EmptyDir: &corev1.EmptyDirVolumeSource{}}}
 				})
 			},
 			end: func(w *world) { w.endPod("scratch") },
@@ -64,9 +63,9 @@ func worker(w *world) {
 				w.runStuckPod("stuck")
 				w.runPod("web", func(p *corev1.Pod) { p.Labels = map[string]string{"app": "web"} })
 				_, err := k.PolicyV1().PodDisruptionBudgets(apps).Create(context.Background(), &policyv1.PodDisruptionBudget{
-					ObjectMeta: metav1.ObjectMeta{Name: "web"},
+					Name: "web",
 					Spec: policyv1.PodDisruptionBudgetSpec{
-						MinAvailable: ptr.To(intstr.FromInt32(1)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}},
+						MinAvailable: new(intstr.FromInt32(1)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}},
 					},
 				}, metav1.CreateOptions{})
 				must(w.t, err)
@@ -88,9 +87,9 @@ func worker(w *world) {
 			fault: "a volume that is never detached", reason: reasons.WaitingForVolumes, words: "data-1", then: untouched,
 			begin: func(w *world) {
 				_, err := k.StorageV1().VolumeAttachments().Create(context.Background(), &storagev1.VolumeAttachment{
-					ObjectMeta: metav1.ObjectMeta{Name: "csi-1"},
+					Name: "csi-1",
 					Spec: storagev1.VolumeAttachmentSpec{
-						Attacher: "csi.example.org", NodeName: node, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: ptr.To("data-1")},
+						Attacher: "csi.example.org", NodeName: node, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: new("data-1")},
 					},
 				}, metav1.CreateOptions{})
 				must(w.t, err)
@@ -230,15 +229,15 @@ func (w *world) runPod(name string, change func(*corev1.Pod)) {
 			apps,
 		).Create(
 			ctx,
-			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "owner"}},
+			&corev1.ConfigMap{Name: "owner"},
 			metav1.CreateOptions{},
 		)
 	}
 	must(w.t, err)
 	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name, OwnerReferences: []metav1.OwnerReference{{
-			APIVersion: "v1", Kind: "ConfigMap", Name: owner.Name, UID: owner.UID, Controller: ptr.To(true),
-		}}},
+		Name: name, OwnerReferences: []metav1.OwnerReference{{
+			APIVersion: "v1", Kind: "ConfigMap", Name: owner.Name, UID: owner.UID, Controller: new(true),
+		}},
 		Spec: corev1.PodSpec{
 			NodeName: hostname("w-1"), Containers: []corev1.Container{{Name: "main", Image: "registry.example.org/main"}},
 			Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute}},
@@ -284,7 +283,7 @@ func (w *world) endPod(name string) {
 func (w *world) leftoverNode(machine, name string) {
 	w.t.Helper()
 	ctx, nodes := context.Background(), w.kubernetes().CoreV1().Nodes()
-	_, err := nodes.Create(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
+	_, err := nodes.Create(ctx, &corev1.Node{Name: name}, metav1.CreateOptions{})
 	must(w.t, err)
 	status := []byte(`{"status":{"nodeInfo":{"systemUUID":"` + w.box(machine).UUID() + `"}}}`)
 	_, err = nodes.Patch(ctx, name, types.MergePatchType, status, metav1.PatchOptions{}, "status") // Kubernetes writes to it as well.

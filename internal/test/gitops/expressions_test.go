@@ -43,7 +43,7 @@ func loadExpressions(t *testing.T) healthChecks {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, document := range strings.Split(string(content), "\n---\n") {
+	for document := range strings.SplitSeq(string(content), "\n---\n") {
 		k := struct {
 			Spec struct {
 				HealthCheckExprs healthChecks `json:"healthCheckExprs"`

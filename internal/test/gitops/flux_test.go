@@ -12,7 +12,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -132,7 +131,7 @@ func (f *fluxStory) unhealthyIsShown() {
 
 // holdsSurvive checks that Flux keeps a hold that has the field manager of the guides, and removes one that has the default of kubectl.
 func (f *fluxStory) holdsSurvive() {
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "cp-2"}}
+	m := &v1alpha1.TalosMachine{Namespace: namespace, Name: "cp-2"}
 	for _, manager := range []string{"kubectl-annotate", "ichorctl"} {
 		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"rebuilding"}}}`, v1alpha1.AnnotationHoldPrefix+manager)
 		err := f.api.Patch(f.t.Context(), m, client.RawPatch(types.MergePatchType, patch), client.FieldOwner(manager))
@@ -177,7 +176,7 @@ type fluxStory struct {
 func startStory(t *testing.T) *fluxStory {
 	t.Helper()
 	f := &fluxStory{t: t, api: startManagement(t)}
-	f.must(f.api.Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: flux.Namespace}}))
+	f.must(f.api.Create(t.Context(), &corev1.Namespace{Name: flux.Namespace}))
 	var err error
 	f.git, err = flux.NewRepository(t.Context(), f.api, "fleet")
 	f.must(err)
@@ -195,7 +194,7 @@ func startStory(t *testing.T) *fluxStory {
 	f.files = maps.Clone(f.files)
 	content, err := os.ReadFile("../../../examples/gitops/flux.yaml")
 	f.must(err)
-	for _, document := range strings.Split(string(content), "\n---\n") {
+	for document := range strings.SplitSeq(string(content), "\n---\n") {
 		k := &unstructured.Unstructured{}
 		f.must(yaml.Unmarshal([]byte(document), &k.Object))
 		// What failed stays as it is, so that it can be looked at, until the next commit.

@@ -40,7 +40,7 @@ var definitions = map[string][]string{
 // CheckSchemas holds YAML documents of our kinds against their schemas and rules, as an API server does, but without one.
 func CheckSchemas(t *testing.T, documents []byte) {
 	t.Helper()
-	for _, document := range bytes.Split(documents, []byte("\n---\n")) {
+	for document := range bytes.SplitSeq(documents, []byte("\n---\n")) {
 		object := map[string]any{}
 		data, err := yaml.YAMLToJSON(document)
 		if err := errors.Join(err, json.Unmarshal(data, &object)); err != nil {

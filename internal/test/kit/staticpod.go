@@ -15,11 +15,9 @@ func APIServer() talos.StaticPod {
 // MirrorOf is the API server of a Node as Kubernetes shows it: it runs, and is never drained.
 func MirrorOf(node string) corev1.Pod {
 	return corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: metav1.NamespaceSystem, Name: APIServer().Name + "-" + node,
-			Annotations: map[string]string{corev1.MirrorPodAnnotationKey: "it"},
-		},
-		Spec:   corev1.PodSpec{NodeName: node},
-		Status: corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}},
+		Namespace: metav1.NamespaceSystem, Name: APIServer().Name + "-" + node,
+		Annotations: map[string]string{corev1.MirrorPodAnnotationKey: "it"},
+		Spec:        corev1.PodSpec{NodeName: node},
+		Status:      corev1.PodStatus{Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}},
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -210,8 +211,8 @@ func (l *Lab) ProviderLog() string { return filepath.Join(l.Dir, "provider.log")
 // Stop stops all processes in reverse order and removes the lab's directory. It returns an error if the product has logged a panic.
 func (l *Lab) Stop() error {
 	var errs []error
-	for i := len(l.cleanups) - 1; i >= 0; i-- {
-		errs = append(errs, l.cleanups[i]())
+	for _, v := range slices.Backward(l.cleanups) {
+		errs = append(errs, v())
 	}
 	l.cleanups = nil
 	return errors.Join(errs...)

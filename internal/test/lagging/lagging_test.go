@@ -7,7 +7,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -64,7 +63,7 @@ func (b *bench) lists(c client.Reader) []string {
 }
 
 func configMap(v string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "x"}, Data: map[string]string{"v": v}}
+	return &corev1.ConfigMap{Namespace: "a", Name: "x", Data: map[string]string{"v": v}}
 }
 
 // TestCacheIsOneWriteBehind reads an object after each of its writes, before and after it has caught up, in both ways to read.

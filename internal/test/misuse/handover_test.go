@@ -8,7 +8,6 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/logging"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	coordinationv1 "k8s.io/api/coordination/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/clock"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -123,7 +122,7 @@ func (w *world) takeBack() {
 func (w *world) unclaimed() *v1alpha1.TalosOperation {
 	w.t.Helper()
 	op := &v1alpha1.TalosOperation{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "between-replicas"},
+		Namespace: ns, Name: "between-replicas",
 		Spec: v1alpha1.TalosOperationSpec{
 			Kind: v1alpha1.OperationDefragment, ClusterRef: v1alpha1.ClusterReference{Name: cluster},
 			Targets: v1alpha1.OperationTargets{Machines: []string{"cp-1"}},

@@ -21,7 +21,7 @@ const hold = v1alpha1.AnnotationHoldPrefix + "storage"
 
 func (w *world) createNamespace(name string) {
 	w.t.Helper()
-	w.must(w.Create(w.ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
+	w.must(w.Create(w.ctx, &corev1.Namespace{Name: name}))
 }
 
 // removeHeld has the worker removed, up to where it is held.

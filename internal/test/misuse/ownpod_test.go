@@ -8,7 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/simulator/workload"
@@ -77,14 +76,14 @@ func (w *world) runPod(name string, annotations map[string]string) {
 		apps,
 	).Create(
 		w.ctx,
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}},
+		&corev1.ConfigMap{Name: name},
 		metav1.CreateOptions{},
 	)
 	w.must(err)
 	_, err = k.CoreV1().Pods(apps).Create(w.ctx, &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: annotations, OwnerReferences: []metav1.OwnerReference{{
-			APIVersion: "v1", Kind: "ConfigMap", Name: owner.Name, UID: owner.UID, Controller: ptr.To(true),
-		}}},
+		Name: name, Annotations: annotations, OwnerReferences: []metav1.OwnerReference{{
+			APIVersion: "v1", Kind: "ConfigMap", Name: owner.Name, UID: owner.UID, Controller: new(true),
+		}},
 		Spec: corev1.PodSpec{
 			NodeName: worker, Containers: []corev1.Container{{Name: "main", Image: "registry.example.org/main"}},
 			Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists}},

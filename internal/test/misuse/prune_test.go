@@ -65,7 +65,7 @@ func (w *world) removeWebhooks(namespace, protected string) {
 	w.t.Helper()
 	w.must(w.DeleteAllOf(w.ctx, &admissionv1.ValidatingWebhookConfiguration{}))
 	w.await("the API server no longer calls the webhooks", func() error {
-		return w.Delete(w.ctx, &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: protected}},
+		return w.Delete(w.ctx, &v1alpha1.TalosMachine{Namespace: namespace, Name: protected},
 			client.DryRunAll)
 	})
 }

@@ -8,7 +8,6 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -157,13 +156,13 @@ func (w *world) comesUp(*transcript) {
 func (w *world) rejectsConfigMapPatch() {
 	w.t.Helper()
 	w.must(w.Create(w.ctx, &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "patches"}, Data: map[string]string{"typo": "machine: {sysctl: {a: b}}"},
+		Namespace: ns, Name: "patches", Data: map[string]string{"typo": "machine: {sysctl: {a: b}}"},
 	}))
 	c := &v1alpha1.TalosCluster{}
 	w.find(c, ns, cluster)
 	patch := client.MergeFrom(c.DeepCopy())
 	c.Spec.ForProvider.ConfigPatches = []v1alpha1.ClusterConfigPatch{
-		{ConfigPatch: v1alpha1.ConfigPatch{ConfigMapKeyRef: &v1alpha1.ConfigMapKeySelector{Name: "patches", Key: "typo"}}},
+		{ConfigMapKeyRef: &v1alpha1.ConfigMapKeySelector{Name: "patches", Key: "typo"}},
 	}
 	if err := w.Patch(w.ctx, c, patch, client.DryRunAll); err == nil || !strings.Contains(err.Error(), "machine.sysctl") {
 		w.t.Errorf("the invalid patch in the ConfigMap was not rejected: %v", err)
@@ -174,7 +173,7 @@ func (w *world) rejectsConfigMapPatch() {
 func (w *world) operates() {
 	w.t.Helper()
 	op := &v1alpha1.TalosOperation{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "defragment"},
+		Namespace: ns, Name: "defragment",
 		Spec: v1alpha1.TalosOperationSpec{
 			Kind: v1alpha1.OperationDefragment, ClusterRef: v1alpha1.ClusterReference{Name: cluster},
 			Targets: v1alpha1.OperationTargets{Role: v1alpha1.RoleControlPlane},

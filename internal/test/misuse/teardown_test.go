@@ -9,7 +9,6 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -62,8 +61,8 @@ func (w *world) pkiSecretDeleted(s *transcript) {
 
 	// As the message says: the key and the label.
 	w.must(w.Create(w.ctx, &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name, Labels: map[string]string{v1alpha1.LabelCluster: cluster}},
-		Data:       map[string][]byte{connect.PKISecretKey: backup.Data[connect.PKISecretKey]},
+		Namespace: ns, Name: name, Labels: map[string]string{v1alpha1.LabelCluster: cluster},
+		Data: map[string][]byte{connect.PKISecretKey: backup.Data[connect.PKISecretKey]},
 	}))
 	w.awaitGone(m, ns, worker) // The removal goes on.
 	w.awaitReady(controlPlanes...)
@@ -83,7 +82,7 @@ func (w *world) pkiSecretDeleted(s *transcript) {
 func (w *world) clusterDeletedMidRemoval(s *transcript) {
 	w.tellsNoSecret() // While all that has happened so far can still be seen.
 	w.removeHeld()
-	w.must(w.Delete(w.ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: cluster + "-connection"}}))
+	w.must(w.Delete(w.ctx, &corev1.Secret{Namespace: ns, Name: cluster + "-connection"}))
 	config := &v1alpha1.ProviderConfig{}
 	w.find(config, ns, site)
 	w.must(w.Delete(w.ctx, config))
@@ -226,7 +225,7 @@ func (w *world) namespaceDeleted(s *transcript) {
 	w.learnSecrets(doomed, lone)
 	o, voters := w.watch(), w.members("m1")
 
-	space := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: doomed}}
+	space := &corev1.Namespace{Name: doomed}
 	if err := w.Delete(w.ctx, space); err == nil || !strings.Contains(err.Error(), "has TalosCluster") {
 		w.t.Errorf("got %v, want a refusal of the deletion", err)
 	}

@@ -119,7 +119,7 @@ func (d bootstrapModel) facts(w *bootstrapState) facts.Cluster {
 		o := facts.Machine{
 			ID: facts.MachineID(ids[i]), Name: names[i], Role: facts.ControlPlane,
 			Serving: facts.Of(""), Target: facts.Of(facts.TargetFacts{}),
-			Declared: facts.Declared{Address: names[i], Approved: true, UUID: uuids[i]},
+			Address: names[i], Approved: true, UUID: uuids[i],
 		}
 		if m.seen {
 			o.LastMember = memberID(i, 1)

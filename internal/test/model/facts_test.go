@@ -82,18 +82,14 @@ func (w *world) object(i uint8, id *identities) facts.Machine {
 		LocalVolumes: facts.Of[[]facts.LocalVolume](nil), ID: facts.MachineID(ids[i]),
 		Name: names[i], Role: facts.ControlPlane, Volumes: facts.Of[[]facts.Volume](nil),
 		Live: w.live(i, id), Node: w.nodeOf(i), Serving: facts.Of(""),
-		Target: facts.Of(facts.TargetFacts{}),
-		Declared: facts.Declared{
-			Address: names[i], Approved: m.approved, Deleting: m.deleting,
-			AllowDelete: m.allowed &&
-				(!m.deleting || !m.orphaned), UUID: uuids[i],
-			RemoveUnreachable: m.policy, Disposable: m.disposable, Hostname: names[i],
-			Disk: "its disk",
-		},
-		Recorded: facts.Recorded{
-			Removed: m.completed, LastMember: memberID(i, m.seen),
-			Config: facts.Config{Pending: m.config != inSync, Unverified: m.config == tried},
-		},
+		Target:  facts.Of(facts.TargetFacts{}),
+		Address: names[i], Approved: m.approved, Deleting: m.deleting,
+		AllowDelete: m.allowed &&
+			(!m.deleting || !m.orphaned), UUID: uuids[i],
+		RemoveUnreachable: m.policy, Disposable: m.disposable, Hostname: names[i],
+		Disk:    "its disk",
+		Removed: m.completed, LastMember: memberID(i, m.seen),
+		Config: facts.Config{Pending: m.config != inSync, Unverified: m.config == tried},
 	}
 	if m.worker {
 		o.Role = facts.Worker

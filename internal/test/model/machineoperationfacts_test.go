@@ -84,8 +84,8 @@ func (d operationModel) machine(w *operationState, i uint8, quorum bool) facts.M
 		Role: rollouts{cps: d.cps}.role(i), Live: facts.Unknown[facts.Live]("no answer"),
 		Node: facts.Unknown[facts.Node]("the API does not answer"), Volumes: facts.Of[[]facts.Volume](nil),
 		Serving: facts.Of(""), Target: facts.Of(facts.TargetFacts{}),
-		Declared: facts.Declared{Address: d.name(i), Hostname: d.name(i), Approved: true, UUID: uuids[i]},
-		Recorded: facts.Recorded{Joined: uuids[i], Config: facts.Config{Unreachable: !m.answers()}},
+		Address: d.name(i), Hostname: d.name(i), Approved: true, UUID: uuids[i],
+		Joined: uuids[i], Config: facts.Config{Unreachable: !m.answers()},
 	}
 	if !m.older {
 		o.Previous.Talos, o.Previous.Etcd = olderTalos, "3.5"

@@ -94,7 +94,7 @@ func oneMoreThanThereIs(f facts.Cluster, _ facts.MachineID) facts.Cluster {
 		slices.Clone(f.Machines),
 		facts.Machine{
 			ID: "gone", Name: "gone", Role: facts.ControlPlane, Node: facts.Of(facts.Node{}),
-			Declared: facts.Declared{Approved: true, UUID: "uuid-gone"},
+			Approved: true, UUID: "uuid-gone",
 		},
 	)
 	f.DesiredCount = facts.Of(1)

@@ -109,9 +109,9 @@ func (d restoreModel) facts(w *restoreState) facts.Cluster {
 		o := facts.Machine{
 			ID: facts.MachineID(ids[i]), Name: names[i], Role: facts.ControlPlane,
 			Live: facts.Unknown[facts.Live]("no answer"), Serving: facts.Of(""),
-			Target:   facts.Of(facts.TargetFacts{}),
-			Declared: facts.Declared{Address: names[i], Hostname: names[i], Approved: true, UUID: uuids[i]},
-			Recorded: facts.Recorded{Joined: uuids[i], LastMember: memberID(i, max(m.data, oldData))},
+			Target:  facts.Of(facts.TargetFacts{}),
+			Address: names[i], Hostname: names[i], Approved: true, UUID: uuids[i],
+			Joined: uuids[i], LastMember: memberID(i, max(m.data, oldData)),
 		}
 		if m.power == isOn || m.power == goingDown {
 			o.Live = facts.Of(d.live(m, i, w.responds(i)))

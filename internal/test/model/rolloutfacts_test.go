@@ -96,7 +96,7 @@ func (d rollouts) glimpse(w *rolling, i uint8) glimpse {
 		for k := range f.Machines {
 			f.Machines[k] = facts.Machine{
 				ID: facts.MachineID(ids[k]), Role: d.role(uint8(k)),
-				Recorded: facts.Recorded{Config: w.machines[k].config()},
+				Config: w.machines[k].config(),
 			}
 		}
 		if d.show != nil {
@@ -243,8 +243,8 @@ func (d rollouts) facts(w *rolling) facts.Cluster {
 			ID: facts.MachineID(ids[i]), Name: d.name(i), Role: d.role(i),
 			Node: facts.Unknown[facts.Node]("the API does not answer"), Live: facts.Unknown[facts.Live]("no answer"),
 			Volumes: facts.Of[[]facts.Volume](nil), Serving: facts.Of(""), Target: facts.Of(facts.TargetFacts{}),
-			Declared: facts.Declared{Address: d.name(i), Approved: true, UUID: uuids[i], Hostname: d.name(i)},
-			Recorded: facts.Recorded{Joined: uuids[i], Config: m.config()},
+			Address: d.name(i), Approved: true, UUID: uuids[i], Hostname: d.name(i),
+			Joined: uuids[i], Config: m.config(),
 		}
 		live := facts.Live{Mode: facts.Configured, UUID: uuids[i], BootID: facts.Of(firstBoot), Stage: "running", Ready: d.works(m)}
 		live.TalosVersion = facts.Of(newerTalos) // The decisions only need it to be known.

@@ -88,7 +88,7 @@ func (d rollouts) enter(w rolling, r uint8, f func(move[rolling])) {
 	if (was && !w.lock.alone) || (!was && p.seen.together) {
 		limit = togetherLimit
 	}
-	next, err := sharing{}.state(&w.lock).Enter(clusterlock.Slot{Info: clusterlock.Info{Holder: sharerOf(i)}, Session: "new"}, limit)
+	next, err := sharing{}.state(&w.lock).Enter(clusterlock.Slot{Holder: sharerOf(i), Session: "new"}, limit)
 	n.lock.put(next)
 	if err != nil {
 		f(move[rolling]{to: n, did: d.rolls("does not get the lock for %s", i, r), class: product})
@@ -202,9 +202,9 @@ func (x *doing) change() {
 		t.expired, m.age = false, begun
 		x.did("renews the lock for %s", x.order()[0])
 	case notes:
-		x.writes("writes down that %s is given another configuration", x.order()[1], note{fate: fate{change: x.pass.seen.change}})
+		x.writes("writes down that %s is given another configuration", x.order()[1], note{change: x.pass.seen.change})
 	case beginsDrain:
-		x.writes("writes down that %s is drained for a change", tells, note{fate: fate{change: x.pass.seen.change}, begun: true})
+		x.writes("writes down that %s is drained for a change", tells, note{change: x.pass.seen.change, begun: true})
 	case notesKept:
 		switch {
 		case !is.last().Phase.IsOpen():

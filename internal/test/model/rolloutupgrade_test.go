@@ -124,8 +124,8 @@ func (d rollouts) follow(w rolling, f func(move[rolling])) {
 			cluster.Machines = append(
 				cluster.Machines,
 				facts.Machine{
-					Role: facts.ControlPlane, Declared: facts.Declared{Approved: true},
-					Recorded: facts.Recorded{Config: facts.Config{APIServer: version}},
+					Role: facts.ControlPlane, Approved: true,
+					Config: facts.Config{APIServer: version},
 				},
 			)
 		}
@@ -291,7 +291,7 @@ func (x *doing) upgrade() {
 // install executes the action that the product selects for the step InstallTalos.
 func (x *doing) install() {
 	m, seen := &x.is.machines[x.i], x.pass.seen
-	is, was := note{fate: fate{change: seen.change}, install: installation{talos: true}}, seen.note.install
+	is, was := note{change: seen.change, install: installation{talos: true}}, seen.note.install
 	i := upgrade.Installer{BootID: firstBoot, WithReboot: x.legacy}
 	if seen.note.change == seen.change && (x.broken != installsBlindly || was.boot != thisBoot) {
 		i.Recorded = upgrade.Installation{Phase: seen.note.record().Reached(), BootID: bootNames[was.boot]}

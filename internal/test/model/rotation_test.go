@@ -369,7 +369,7 @@ func (d rotationModel) ask(w *rotationState, p rotationReconcile) (facts.Cluster
 		}
 		f.Machines = append(f.Machines, facts.Machine{
 			ID: id, Name: rollouts{cps: 1}.name(i), Role: rollouts{cps: 1}.role(i),
-			Declared: facts.Declared{Approved: true, UUID: uuids[i]}, Recorded: facts.Recorded{Config: c},
+			Approved: true, UUID: uuids[i], Config: c,
 		})
 		if p.missing&bit(i) != 0 {
 			r.Missing[id] = "it does not answer as in this phase"

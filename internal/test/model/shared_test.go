@@ -105,7 +105,7 @@ func (s sharing) state(w *shared) clusterlock.State {
 		for i := range w.sharers {
 			if t := &w.sharers[i]; t.mark == turn {
 				late := t.late && !w.alone && s.broken != keepsDeadMarks
-				l.Waiters = append(l.Waiters, clusterlock.Slot{Info: clusterlock.Info{Holder: sharerOf(uint8(i)), Expired: late}, Due: late})
+				l.Waiters = append(l.Waiters, clusterlock.Slot{Holder: sharerOf(uint8(i)), Expired: late, Due: late})
 			}
 		}
 	}
@@ -225,7 +225,7 @@ func (s sharing) enter(w shared, i, r uint8, f func(move[shared])) {
 	case s.broken == passesWhoWaits && limit > 0:
 		l.Waiters = nil
 	}
-	next, err := l.Enter(clusterlock.Slot{Info: clusterlock.Info{Holder: sharerOf(i)}, Session: "new"}, limit)
+	next, err := l.Enter(clusterlock.Slot{Holder: sharerOf(i), Session: "new"}, limit)
 	if s.broken == passesWhoWaits && limit > 0 {
 		next.Waiters = waiters
 	}

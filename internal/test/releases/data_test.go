@@ -198,7 +198,7 @@ var (
 			_, err = pki.ParseBundle(data)
 		}
 		return corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Name: connect.PKISecretName("prod")},
+			Name:       connect.PKISecretName("prod"),
 			StringData: map[string]string{connect.PKISecretKey: yamlValue.ReplaceAllString(string(data), ": x")},
 		}, err
 	})

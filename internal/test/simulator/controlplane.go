@@ -142,21 +142,19 @@ func (s *system) manifest(c component) (*corev1.Pod, error) {
 		constants.AnnotationStaticPodConfigVersion:  s.resourceVersion(c.config),
 	}
 	if c.id == k8s.APIServerID {
-		files := ""
+		var files strings.Builder
 		for _, r := range []resource.Pointer{
 			k8s.NewAdmissionControlConfig().Metadata(), k8s.NewAuditPolicyConfig().Metadata(),
 			k8s.NewAuthorizationConfig().Metadata(), k8s.NewSchedulerConfig(k8s.SchedulerConfigID).Metadata(),
 		} {
-			files += s.resourceVersion(r)
+			files.WriteString(s.resourceVersion(r))
 		}
-		annotations[constants.AnnotationStaticPodConfigFileVersion] = files
+		annotations[constants.AnnotationStaticPodConfigFileVersion] = files.String()
 	}
 	return &corev1.Pod{
-		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
-		ObjectMeta: metav1.ObjectMeta{
-			Name: c.id, Namespace: metav1.NamespaceSystem, Annotations: annotations,
-			Labels: map[string]string{"tier": "control-plane", "k8s-app": c.id, "component": c.id},
-		},
+		APIVersion: "v1", Kind: "Pod",
+		Name: c.id, Namespace: metav1.NamespaceSystem, Annotations: annotations,
+		Labels: map[string]string{"tier": "control-plane", "k8s-app": c.id, "component": c.id},
 		Spec: corev1.PodSpec{
 			HostNetwork:       true,
 			PriorityClassName: "system-cluster-critical",

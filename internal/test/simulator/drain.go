@@ -84,7 +84,7 @@ func evictAll(ctx context.Context, client clientgo.Interface, node string) (left
 		if pod.DeletionTimestamp != nil {
 			continue
 		}
-		eviction := &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Name: pod.Name, Namespace: pod.Namespace}}
+		eviction := &policyv1.Eviction{Name: pod.Name, Namespace: pod.Namespace}
 		if e := client.PolicyV1().Evictions(pod.Namespace).Evict(ctx, eviction); e != nil && !kerrors.IsNotFound(e) {
 			err = fmt.Errorf("cannot evict pod %q: %w", pod.Namespace+"/"+pod.Name, e)
 		}

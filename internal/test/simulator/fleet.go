@@ -12,8 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/mod/semver"
 )
 
@@ -194,7 +194,7 @@ func (f *Fleet) complete(spec *MachineSpec) error {
 		return err
 	}
 	if spec.UUID == "" {
-		spec.UUID = uuid.NewString()
+		spec.UUID = uuid.New().String()
 	}
 	if spec.TalosVersion == "" {
 		spec.TalosVersion = DefaultTalosVersion

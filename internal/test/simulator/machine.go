@@ -9,8 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 )
@@ -48,7 +48,7 @@ func newMachine(f *Fleet, spec MachineSpec) *Machine {
 	m := &Machine{
 		fleet:   f,
 		spec:    spec,
-		id:      uuid.NewString(),
+		id:      uuid.New().String(),
 		log:     f.log.With("machine", spec.Name),
 		disks:   newDiskSet(filepath.Join(f.opts.Dir, spec.Name, "ephemeral"), spec.Disks),
 		changed: make(chan struct{}),

@@ -34,7 +34,7 @@ func manifests(cfg config.Config) (map[string][]any, error) {
 	c, network, proxy, dns := cfg.Cluster(), cfg.K8sNetworkConfig(), cfg.K8sProxyConfig(), cfg.K8sCoreDNSConfig()
 	out := map[string][]any{
 		"00-kubelet-bootstrapping-token": {&corev1.Secret{
-			TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"}, ObjectMeta: inSystem("bootstrap-token-" + c.Token().ID()),
+			APIVersion: "v1", Kind: "Secret", ObjectMeta: inSystem("bootstrap-token-" + c.Token().ID()),
 			Type: corev1.SecretTypeBootstrapToken,
 			StringData: map[string]string{
 				"token-id": c.Token().ID(), "token-secret": c.Token().Secret(),
@@ -60,7 +60,7 @@ func manifests(cfg config.Config) (map[string][]any, error) {
 		out["11-core-dns"] = []any{
 			account("coredns"),
 			&corev1.ConfigMap{
-				TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"}, ObjectMeta: inSystem("coredns"),
+				APIVersion: "v1", Kind: "ConfigMap", ObjectMeta: inSystem("coredns"),
 				Data: map[string]string{"Corefile": corefile},
 			},
 			coreDNS(dns.Image()),
@@ -82,9 +82,9 @@ func inSystem(name string) metav1.ObjectMeta {
 
 func binding(name, role string, groups ...string) *rbacv1.ClusterRoleBinding {
 	b := &rbacv1.ClusterRoleBinding{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "rbac.authorization.k8s.io/v1", Kind: "ClusterRoleBinding"},
-		ObjectMeta: metav1.ObjectMeta{Name: name},
-		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role},
+		APIVersion: "rbac.authorization.k8s.io/v1", Kind: "ClusterRoleBinding",
+		Name:    name,
+		RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role},
 	}
 	for _, g := range groups {
 		b.Subjects = append(b.Subjects, rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: rbacv1.GroupKind, Name: g})
@@ -93,14 +93,14 @@ func binding(name, role string, groups ...string) *rbacv1.ClusterRoleBinding {
 }
 
 func account(name string) *corev1.ServiceAccount {
-	return &corev1.ServiceAccount{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ServiceAccount"}, ObjectMeta: inSystem(name)}
+	return &corev1.ServiceAccount{APIVersion: "v1", Kind: "ServiceAccount", ObjectMeta: inSystem(name)}
 }
 
 // daemons run on every node, whatever its taints.
 func daemons(name, app, image string) *appsv1.DaemonSet {
 	labels := map[string]string{"k8s-app": app, "tier": "node"}
 	d := &appsv1.DaemonSet{
-		TypeMeta: metav1.TypeMeta{APIVersion: "apps/v1", Kind: "DaemonSet"}, ObjectMeta: inSystem(name),
+		APIVersion: "apps/v1", Kind: "DaemonSet", ObjectMeta: inSystem(name),
 		Spec: appsv1.DaemonSetSpec{
 			Selector: &metav1.LabelSelector{MatchLabels: labels},
 			Template: corev1.PodTemplateSpec{
@@ -121,7 +121,7 @@ func coreDNS(image string) *appsv1.Deployment {
 	labels := map[string]string{"k8s-app": "kube-dns"}
 	replicas := int32(2)
 	d := &appsv1.Deployment{
-		TypeMeta: metav1.TypeMeta{APIVersion: "apps/v1", Kind: "Deployment"}, ObjectMeta: inSystem("coredns"),
+		APIVersion: "apps/v1", Kind: "Deployment", ObjectMeta: inSystem("coredns"),
 		Spec: appsv1.DeploymentSpec{
 			Replicas: &replicas,
 			Selector: &metav1.LabelSelector{MatchLabels: labels},

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -128,7 +128,7 @@ func (s *system) rebootPhases(mode machine.RebootRequest_Mode) []phase {
 
 // Reboot starts a reboot. It takes over a running boot, reboot or reset, and nothing else.
 func (s *system) Reboot(_ context.Context, in *machine.RebootRequest) (*machine.RebootResponse, error) {
-	actor := uuid.NewString()
+	actor := uuid.New().String()
 	s.start(actor, seqReboot, s.rebootPhases(in.GetMode()), false)
 	return &machine.RebootResponse{Messages: []*machine.Reboot{{ActorId: actor}}}, nil
 }
@@ -136,7 +136,7 @@ func (s *system) Reboot(_ context.Context, in *machine.RebootRequest) (*machine.
 // Shutdown powers the machine off. It takes over anything; without force, a drain that fails is fatal, which ends in a
 // power-off all the same.
 func (s *system) Shutdown(_ context.Context, in *machine.ShutdownRequest) (*machine.ShutdownResponse, error) {
-	actor := uuid.NewString()
+	actor := uuid.New().String()
 	phases := []phase{single("storeShutdown", "storeShutdownEmergency", nothing)}
 	if !in.GetForce() {
 		phases = append(phases, single("drain", "cordonAndDrainNode", s.drain))

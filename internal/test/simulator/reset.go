@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"time"
+	"uuid"
 
 	"github.com/cosi-project/runtime/pkg/safe"
-	"github.com/google/uuid"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 )
@@ -31,7 +31,7 @@ func (s *system) Reset(ctx context.Context, in *machine.ResetRequest) (*machine.
 	if err != nil {
 		return nil, err
 	}
-	actor := uuid.NewString()
+	actor := uuid.New().String()
 	if s.m.faults.has(FaultResetLocked) {
 		s.seq.refused(seqReset)
 	} else {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -139,12 +140,7 @@ func (q *sequencer) lock(ctx context.Context, seq sequence, forced bool) (contex
 }
 
 func mayTakeOver(requested, running sequence) bool {
-	for _, seq := range takeovers[running] {
-		if seq == requested {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(takeovers[running], requested)
 }
 
 func (q *sequencer) unlock() {

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"uuid"
 
 	"github.com/cosi-project/runtime/pkg/state"
-	"github.com/google/uuid"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
@@ -119,7 +119,7 @@ func newSystem(ctx context.Context, m *Machine, entry bootEntry) *system {
 		m:        m,
 		log:      m.log,
 		defs:     m.fleet.defs,
-		bootID:   uuid.NewString(),
+		bootID:   uuid.New().String(),
 		bootTime: time.Now(),
 		booted:   entry,
 		cosi: newResources(

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/siderolabs/talos/pkg/machinery/api/common"
 	"github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"google.golang.org/grpc"
@@ -32,7 +32,7 @@ func (s *system) Upgrade(ctx context.Context, in *machine.UpgradeRequest) (*mach
 			return nil, err
 		}
 	}
-	actor := uuid.NewString()
+	actor := uuid.New().String()
 	switch {
 	case !s.configured():
 		s.start(actor, seqMaintenanceUpgrade, s.maintenanceUpgradePhases(in.GetImage()), false)

@@ -24,8 +24,8 @@ func fill(v reflect.Value) {
 			*t = metav1.Unix(1, 0)
 			return
 		}
-		for i := range v.NumField() {
-			fill(v.Field(i))
+		for _, field := range v.Fields() {
+			fill(field)
 		}
 	case reflect.Map:
 		value := reflect.New(v.Type().Elem()).Elem()

@@ -78,12 +78,12 @@ func TestReadyConditionWithStaleEtcdData(t *testing.T) {
 				Machines: []facts.Machine{
 					{
 						ID: "uid-cp-1", Name: "cp-1", Role: facts.ControlPlane,
-						Declared: facts.Declared{Approved: true, Address: "192.0.2.1"},
-						Recorded: facts.Recorded{LastMember: 0xa1},
+						Approved: true, Address: "192.0.2.1",
+						LastMember: 0xa1,
 					},
 					{
 						ID: "uid-cp-4", Name: "cp-4", Role: facts.ControlPlane,
-						Declared: facts.Declared{Approved: true, Address: "192.0.2.4"},
+						Approved: true, Address: "192.0.2.4",
 					},
 				},
 			}
@@ -168,7 +168,7 @@ func TestReadyConditionWithFailedEtcd(t *testing.T) {
 			mg.SetUID("uid-cp-4")
 			m := facts.Machine{
 				ID: "uid-cp-4", Name: "cp-4", Role: cmp.Or(tc.role, facts.ControlPlane), Live: facts.Of(tc.live),
-				Declared: facts.Declared{Approved: true},
+				Approved: true,
 			}
 			o := survey.Observation{Live: tc.live, Unmet: []string{"services: etcd not running"}}
 			MarkReady(mg, o, facts.Cluster{Bootstrapped: tc.begun, Machines: []facts.Machine{m}})
@@ -207,7 +207,7 @@ func TestReadyAfterBootstrap(t *testing.T) {
 				Machines: []facts.Machine{
 					{
 						ID: "uid-cp-1", Role: facts.ControlPlane, Live: facts.Of(live),
-						Declared: facts.Declared{Approved: true, UUID: "uuid"}, Recorded: facts.Recorded{Joined: "uuid"},
+						Approved: true, UUID: "uuid", Joined: "uuid",
 					},
 				},
 			})

@@ -96,7 +96,7 @@ func duplicateHandler(s Cache) handler.EventHandler {
 		duplicates, _ := s.Duplicates(ctx, m) // The next poll detects any duplicate that this lookup misses.
 		for _, duplicate := range duplicates {
 			namespace, name, _ := strings.Cut(duplicate, "/")
-			q.Add(reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: name}})
+			q.Add(reconcile.Request{Namespace: namespace, Name: name})
 		}
 	}}
 }

@@ -12,9 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	clientfake "sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -34,7 +32,7 @@ import (
 func fleet(t *testing.T) finder {
 	t.Helper()
 	machine := func(ns, name, cluster string, waits xpv2.ConditionType) client.Object {
-		m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name}}
+		m := &v1alpha1.TalosMachine{Namespace: ns, Name: name}
 		if cluster != "" {
 			m.Spec.ForProvider.ClusterRef = &v1alpha1.ClusterReference{Name: cluster}
 		}
@@ -97,8 +95,8 @@ func wakes(h handler.EventHandler, p predicate.Predicate, before, after client.O
 func TestLockReleaseEnqueuesWaiters(t *testing.T) {
 	lease := func(holder string) client.Object {
 		return &coordinationv1.Lease{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Labels: map[string]string{v1alpha1.LabelCluster: clusterName}},
-			Spec:       coordinationv1.LeaseSpec{HolderIdentity: ptr.To(holder)},
+			Namespace: namespace, Labels: map[string]string{v1alpha1.LabelCluster: clusterName},
+			Spec: coordinationv1.LeaseSpec{HolderIdentity: new(holder)},
 		}
 	}
 	waiting := []string{"reboot-waits", "removal-waits"}
@@ -116,7 +114,7 @@ func TestLockReleaseEnqueuesWaiters(t *testing.T) {
 		"FreeAsEver": {reason: "Nobody waits for what nobody had.", before: lease(""), after: lease("")},
 		"OfNoCluster": {
 			reason: "A Lease of something else is nobody's lock.",
-			before: &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: namespace}},
+			before: &coordinationv1.Lease{Namespace: namespace},
 		},
 	}
 	for name, tc := range cases {
@@ -130,7 +128,7 @@ func TestLockReleaseEnqueuesWaiters(t *testing.T) {
 
 // TestClusterChangeEnqueuesItsMachines: all of its machines, and those of no other.
 func TestClusterChangeEnqueuesItsMachines(t *testing.T) {
-	c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName}}
+	c := &v1alpha1.TalosCluster{Namespace: namespace, Name: clusterName}
 	want := []string{"holds-it", "reboot-waits", "removal-waits"}
 	if diff := cmp.Diff(want, wakes(fleet(t).clusterHandler(), predicate.Funcs{}, c, c)); diff != "" {
 		t.Errorf("woken: -want, +got:\n%s", diff)
@@ -141,7 +139,7 @@ func TestClusterChangeEnqueuesItsMachines(t *testing.T) {
 func TestWorkersAreEnqueuedLast(t *testing.T) {
 	var all []client.Object
 	for _, name := range []string{"w-3", "cp-2", "w-1", "cp-1", "w-2"} {
-		m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+		m := &v1alpha1.TalosMachine{Namespace: namespace, Name: name}
 		m.Spec.ForProvider.Role, m.Spec.ForProvider.ClusterRef = v1alpha1.RoleWorker, &v1alpha1.ClusterReference{Name: clusterName}
 		if strings.HasPrefix(name, "cp") {
 			m.Spec.ForProvider.Role = v1alpha1.RoleControlPlane
@@ -151,14 +149,14 @@ func TestWorkersAreEnqueuedLast(t *testing.T) {
 	q := priorityqueue.New[reconcile.Request]("test")
 	defer q.ShutDown()
 	for _, name := range []string{"w-2", "w-3", "w-1"} { // Their next polls.
-		r := reconcile.Request{NamespacedName: types.NamespacedName{Namespace: namespace, Name: name}}
+		r := reconcile.Request{Namespace: namespace, Name: name}
 		q.AddWithOpts(priorityqueue.AddOpts{After: time.Hour, Priority: ptr.To(handler.LowPriority)}, r)
 	}
-	was := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName, ResourceVersion: "1"}}
+	was := &v1alpha1.TalosCluster{Namespace: namespace, Name: clusterName, ResourceVersion: "1"}
 	is := was.DeepCopy()
 	is.ResourceVersion = "2"
 	findsAmong(t, all...).clusterHandler().Update(t.Context(), event.UpdateEvent{ObjectOld: was, ObjectNew: is}, q)
-	q.Add(reconcile.Request{NamespacedName: types.NamespacedName{Name: "changes-meanwhile"}})
+	q.Add(reconcile.Request{Name: "changes-meanwhile"})
 	var got []string
 	for range 6 {
 		r, _ := q.Get()
@@ -172,7 +170,7 @@ func TestWorkersAreEnqueuedLast(t *testing.T) {
 // TestRolloutEnqueuesNextMachines: a machine that is done wakes who may be changed next, and not all who wait.
 func TestRolloutEnqueuesNextMachines(t *testing.T) {
 	machine := func(name string, role v1alpha1.MachineRole, waits bool) *v1alpha1.TalosMachine {
-		m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+		m := &v1alpha1.TalosMachine{Namespace: namespace, Name: name}
 		m.Spec.ForProvider.Role, m.Spec.ForProvider.ClusterRef = role, &v1alpha1.ClusterReference{Name: clusterName}
 		if waits {
 			m.SetConditions(xpv2.Condition{Type: v1alpha1.TypeConfigApplied, Status: corev1.ConditionFalse, Reason: reasons.WaitingForTurn})

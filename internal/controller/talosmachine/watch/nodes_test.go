@@ -41,12 +41,12 @@ func TestNodeChangesEnqueueTheirMachine(t *testing.T) {
 	<-watched
 
 	foreign := &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: "cp-1"},
-		Status:     corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{SystemUUID: "00000000-0000-4000-8000-00000000dead"}},
+		Name:   "cp-1",
+		Status: corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{SystemUUID: "00000000-0000-4000-8000-00000000dead"}},
 	}
 	n := &corev1.Node{
-		ObjectMeta: metav1.ObjectMeta{Name: "any-name"},
-		Status:     corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{SystemUUID: "uuid-2"}},
+		Name:   "any-name",
+		Status: corev1.NodeStatus{NodeInfo: corev1.NodeSystemInfo{SystemUUID: "uuid-2"}},
 	}
 	n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionFalse}}
 	for _, o := range []*corev1.Node{foreign, n} {
@@ -135,7 +135,7 @@ const namespace, clusterName = "metal", "prod"
 var cluster = types.NamespacedName{Namespace: namespace, Name: clusterName}
 
 func pinned(name, uuid string) *v1alpha1.TalosMachine {
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, UID: types.UID(name)}}
+	m := &v1alpha1.TalosMachine{Namespace: namespace, Name: name, UID: types.UID(name)}
 	m.Spec.ForProvider.ClusterRef, m.Spec.ForProvider.UUID = &v1alpha1.ClusterReference{Name: clusterName}, uuid
 	m.Spec.ForProvider.Address = name
 	return m

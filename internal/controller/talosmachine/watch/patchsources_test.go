@@ -24,13 +24,13 @@ import (
 func TestPatchSecrets(t *testing.T) {
 	patched := func(secret string) []v1alpha1.ConfigPatch {
 		return []v1alpha1.ConfigPatch{
-			{SecretKeyRef: &xpv2.LocalSecretKeySelector{LocalSecretReference: xpv2.LocalSecretReference{Name: secret}, Key: "p"}},
+			{SecretKeyRef: &xpv2.LocalSecretKeySelector{Name: secret, Key: "p"}},
 		}
 	}
 	kube := kit.FakeIndexed(t)
-	cluster := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName}}
+	cluster := &v1alpha1.TalosCluster{Namespace: namespace, Name: clusterName}
 	cluster.Spec.ForProvider.ConfigPatches = []v1alpha1.ClusterConfigPatch{{ConfigPatch: patched("all")[0]}}
-	shared := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "all"}}
+	shared := &corev1.Secret{Namespace: namespace, Name: "all"}
 	objects := []client.Object{cluster, shared}
 	for _, name := range []string{"polled", "w-1", "w-2"} {
 		m := workerAt("192.0.2.9")
@@ -61,7 +61,7 @@ func TestPatchSecrets(t *testing.T) {
 				return kube.Update(t.Context(), shared)
 			},
 			func() error {
-				return kube.Create(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "own"}})
+				return kube.Create(t.Context(), &corev1.Secret{Namespace: namespace, Name: "own"})
 			},
 			func() error { return kube.Delete(t.Context(), shared) },
 			func() error {
@@ -69,7 +69,7 @@ func TestPatchSecrets(t *testing.T) {
 				return kube.Update(t.Context(), cluster)
 			},
 			func() error {
-				return kube.Delete(t.Context(), &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "own"}})
+				return kube.Delete(t.Context(), &corev1.Secret{Namespace: namespace, Name: "own"})
 			},
 		} {
 			if err := change(); err != nil {
@@ -87,7 +87,7 @@ func TestPatchSecrets(t *testing.T) {
 // TestPatchConfigMaps checks that the poll and the watch detect changes to a ConfigMap, and not to a Secret of the same name.
 func TestPatchConfigMaps(t *testing.T) {
 	kube, name := kit.FakeIndexed(t), metav1.ObjectMeta{Namespace: namespace, Name: "patches"}
-	cluster, machine := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName}}, workerAt("192.0.2.9")
+	cluster, machine := &v1alpha1.TalosCluster{Namespace: namespace, Name: clusterName}, workerAt("192.0.2.9")
 	machine.Spec.ForProvider.ClusterRef = &v1alpha1.ClusterReference{Name: clusterName}
 	machine.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{
 		{ConfigMapKeyRef: &v1alpha1.ConfigMapKeySelector{Name: name.Name, Key: "p"}},
@@ -131,8 +131,8 @@ func TestPatchConfigMaps(t *testing.T) {
 
 		api, events := metadatafake.NewSimpleMetadataClient(kube.Scheme()), apiwatch.NewFakeWithChanSize(2, false)
 		api.PrependWatchReactor("configmaps", clienttesting.DefaultWatchReactor(events, nil))
-		events.Add(&metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "1"}})
-		events.Modify(&metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "2"}})
+		events.Add(&metav1.PartialObjectMetadata{ResourceVersion: "1"})
+		events.Modify(&metav1.PartialObjectMetadata{ResourceVersion: "2"})
 		events.Stop()
 		last := s.follow(t.Context(), api, patchSource{"ConfigMap", client.ObjectKeyFromObject(cm)}, "1")
 		if n := wakes(); n != 1 || last != "2" {

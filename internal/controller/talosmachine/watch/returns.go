@@ -27,7 +27,7 @@ func (w *Machines) AwaitReturn(mg *v1alpha1.TalosMachine, probe func(context.Con
 	}
 	ctx, stop := context.WithCancel(w.base)
 	w.probes[mg.GetUID()] = stop
-	ref := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: mg.GetNamespace(), Name: mg.GetName()}}
+	ref := &metav1.PartialObjectMetadata{Namespace: mg.GetNamespace(), Name: mg.GetName()}
 	responds := func(ctx context.Context) (bool, error) {
 		err := w.probeLimit.Wait(ctx)
 		ctx, cancel := context.WithTimeout(ctx, probeInterval)

@@ -176,7 +176,7 @@ func (w *Machines) Ensure(mg *v1alpha1.TalosMachine, seen talos.StateDigest, wat
 	w.watches[id] = is
 	w.counts[is.cluster]++
 	// Retain only the metadata that is needed to enqueue the machine.
-	ref := &metav1.PartialObjectMetadata{ObjectMeta: metav1.ObjectMeta{Namespace: mg.GetNamespace(), Name: mg.GetName(), UID: id}}
+	ref := &metav1.PartialObjectMetadata{Namespace: mg.GetNamespace(), Name: mg.GetName(), UID: id}
 	notify := func(g talos.StateDigest) {
 		if w.updateState(is, g) {
 			w.wakeCluster(is)

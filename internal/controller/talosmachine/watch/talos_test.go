@@ -13,7 +13,6 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 
@@ -24,7 +23,7 @@ import (
 )
 
 func workerAt(address string) *v1alpha1.TalosMachine {
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "w-1", UID: "1"}}
+	m := &v1alpha1.TalosMachine{Namespace: namespace, Name: "w-1", UID: "1"}
 	m.Spec.ForProvider.Address, m.Spec.ForProvider.Role = address, v1alpha1.RoleWorker
 	return m
 }

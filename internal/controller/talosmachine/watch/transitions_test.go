@@ -6,7 +6,6 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/predicate"
 
@@ -16,9 +15,8 @@ import (
 
 // machineWith returns a machine with allow-delete and one false condition.
 func machineWith(name string, role v1alpha1.MachineRole, t xpv2.ConditionType, r xpv2.ConditionReason) *v1alpha1.TalosMachine {
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{
-		Namespace: namespace, Name: name, Annotations: map[string]string{v1alpha1.AnnotationAllowDelete: "true"},
-	}}
+	m := &v1alpha1.TalosMachine{
+		Namespace: namespace, Name: name, Annotations: map[string]string{v1alpha1.AnnotationAllowDelete: "true"}}
 	m.Spec.ForProvider.ClusterRef, m.Spec.ForProvider.Role = &v1alpha1.ClusterReference{Name: clusterName}, role
 	m.SetConditions(xpv2.Condition{Type: t, Status: corev1.ConditionFalse, Reason: r})
 	return m
@@ -32,7 +30,7 @@ func TestTransitionsEnqueueWaitingMachines(t *testing.T) {
 		machineWith("w-new", v1alpha1.RoleWorker, xpv2.TypeReady, reasons.AwaitingCluster),
 		machineWith("w-deferred", v1alpha1.RoleWorker, v1alpha1.TypeRemoval, reasons.ClusterTransitioning),
 	)
-	cluster := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName}}
+	cluster := &v1alpha1.TalosCluster{Namespace: namespace, Name: clusterName}
 	ready, grown, locked := cluster.DeepCopy(), cluster.DeepCopy(), cluster.DeepCopy()
 	ready.SetConditions(xpv2.Available())
 	grown.Status.AtProvider.ControlPlanes.Approved++

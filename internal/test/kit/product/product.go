@@ -51,7 +51,7 @@ func Manager(t *testing.T, api *rest.Config, change ...func(*ctrl.Options)) ctrl
 	must(t, err)
 	o := ctrl.Options{
 		Scheme: scheme, Cache: caches, Client: controller.ClientOptions(), Metrics: metricsserver.Options{BindAddress: "0"},
-		Controller: config.Controller{SkipNameValidation: ptr.To(true)}, // One process plays several.
+		Controller: config.Controller{SkipNameValidation: new(true)}, // One process plays several.
 	}
 	for _, c := range change {
 		c(&o)

@@ -171,7 +171,7 @@ func (s *sweep) stored(ctx context.Context) (err error) {
 			return err
 		}
 		keys := &corev1.Secret{ // Nothing may remain in the namespace of the cluster.
-			ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "snapshot-store"},
+			Namespace: metav1.NamespaceSystem, Name: "snapshot-store",
 			StringData: map[string]string{"accesskey": s3.AccessKey, "secretkey": s3.SecretKey},
 		}
 		if err := s.kube.Create(ctx, keys); err != nil {
@@ -338,7 +338,7 @@ func (s *sweep) restored(ctx context.Context, _ request) error {
 
 // createMarker creates a ConfigMap that must survive the job. Each run has its own, so that older data does not pass.
 func (s *sweep) createMarker(ctx context.Context) error {
-	c := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "marker-"}}
+	c := &corev1.ConfigMap{GenerateName: "marker-"}
 	c, err := s.nodes.CoreV1().ConfigMaps(namespace).Create(ctx, c, metav1.CreateOptions{})
 	s.marker = c.GetName()
 	return err

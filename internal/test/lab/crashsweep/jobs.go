@@ -8,7 +8,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -129,7 +128,7 @@ func (s *sweep) removeMachine(ctx context.Context, name string) (request, error)
 	if err != nil {
 		return a, err
 	}
-	return a, s.remove(ctx, &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}})
+	return a, s.remove(ctx, &v1alpha1.TalosMachine{Namespace: namespace, Name: name})
 }
 
 // about looks at a machine before anything is asked of it.
@@ -298,7 +297,7 @@ func (s *sweep) tearDown(ctx context.Context) (request, error) {
 	if err := s.leave(); err != nil { // Etcd has to go.
 		return request{}, err
 	}
-	return request{}, s.remove(ctx, &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName}})
+	return request{}, s.remove(ctx, &v1alpha1.TalosCluster{Namespace: namespace, Name: clusterName})
 }
 
 // nothing wants everything to be gone and every machine to be blank.

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
@@ -25,7 +24,7 @@ func (s *sweep) operate(ctx context.Context, kind v1alpha1.OperationKind, machin
 func (s *sweep) request(ctx context.Context, spec v1alpha1.TalosOperationSpec) error {
 	s.changed++
 	spec.ClusterRef.Name = clusterName
-	op := &v1alpha1.TalosOperation{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: s.operation()}, Spec: spec}
+	op := &v1alpha1.TalosOperation{Namespace: namespace, Name: s.operation(), Spec: spec}
 	return probe.StartOperation(ctx, s.kube, op)
 }
 

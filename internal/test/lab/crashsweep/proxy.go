@@ -83,8 +83,8 @@ func management(ctx context.Context, to *rest.Config, f *killSwitch, p *history)
 		return nil, nil, err
 	}
 	return s, &rest.Config{
-		Host:            "https://" + s.listener.Addr().String(),
-		TLSClientConfig: rest.TLSClientConfig{CAData: ca.Cert, CertData: client.Cert, KeyData: client.Key},
+		Host:   "https://" + s.listener.Addr().String(),
+		CAData: ca.Cert, CertData: client.Cert, KeyData: client.Key,
 	}, nil
 }
 

@@ -116,7 +116,7 @@ func (s *sweep) askAsPod(ctx context.Context) error {
 		return err
 	}
 	pod, err := kubernetes.NewForConfig(&rest.Config{
-		Host: "https://" + s.behind(), TLSClientConfig: rest.TLSClientConfig{CAData: []byte(root.Data["ca.crt"])},
+		Host: "https://" + s.behind(), CAData: []byte(root.Data["ca.crt"]),
 	})
 	if err != nil {
 		return err

@@ -165,7 +165,7 @@ type jobProgress struct {
 }
 
 func (s *sweep) newJob(name, variant string) *jobProgress {
-	return &jobProgress{JobReport: JobReport{Name: name, Variant: variant}, job: s.jobs()[name]}
+	return &jobProgress{Name: name, Variant: variant, job: s.jobs()[name]}
 }
 
 func (s *sweep) sweepVariant(ctx context.Context, name string) error {

@@ -41,9 +41,9 @@ func (s *sweep) host(last byte) string {
 
 // declareAll declares the cluster with its first machines: those that are not declared yet, if somebody died meanwhile.
 func (s *sweep) declareAll(ctx context.Context) error {
-	site := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	site := &v1alpha1.ClusterProviderConfig{Name: "default"}
 	site.Spec.Credentials.Source = xpv2.CredentialsSourceNone
-	t := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName}}
+	t := &v1alpha1.TalosCluster{Namespace: namespace, Name: clusterName}
 	p := &t.Spec.ForProvider
 	p.Endpoint = "https://" + s.endpoint()
 	p.ControlPlane.Count = declared
@@ -111,7 +111,7 @@ func (s *sweep) declare(ctx context.Context, name string, role v1alpha1.MachineR
 	if i < 0 {
 		return fmt.Errorf("no unused machine is available for %s", name)
 	}
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	m := &v1alpha1.TalosMachine{Namespace: namespace, Name: name}
 	p := &m.Spec.ForProvider
 	p.ClusterRef = &v1alpha1.ClusterReference{Name: clusterName}
 	p.Role, p.Approved, p.Address = role, true, machines[i].Address

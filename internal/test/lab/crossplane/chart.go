@@ -12,7 +12,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/apimachinery/pkg/util/yaml"
@@ -34,7 +33,7 @@ func (c *Crossplane) writeKubeconfigs(ctx context.Context, source string) error 
 	for _, name := range []string{coreAccount, rbacAccount} {
 		kubeconfig, err := labkube.Kubeconfig(c.o.Config)
 		if c.o.ChartRBAC {
-			account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: name}}
+			account := &corev1.ServiceAccount{Namespace: Namespace, Name: name}
 			kubeconfig, err = kubeconfigFor(ctx, c.kube, c.o.Config, account)
 		}
 		if err := errors.Join(err, writeFiles(filepath.Join(c.o.Dir, name), map[string][]byte{"kubeconfig": kubeconfig})); err != nil {

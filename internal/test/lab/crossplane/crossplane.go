@@ -256,7 +256,7 @@ func (c *Crossplane) startCore(ctx context.Context, binary, source string) error
 func (c *Crossplane) prepareNamespace(ctx context.Context) error {
 	meta := metav1.ObjectMeta{Namespace: Namespace, Name: "crossplane"}
 	for _, o := range []client.Object{
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: Namespace}},
+		&corev1.Namespace{Name: Namespace},
 		&corev1.ServiceAccount{ObjectMeta: meta},
 		loopbackService(webhookService, "localhost"),
 	} {
@@ -271,8 +271,8 @@ func (c *Crossplane) prepareNamespace(ctx context.Context) error {
 // connects to the host at the very port that it was told of.
 func loopbackService(name, host string) *corev1.Service {
 	return &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: name},
-		Spec:       corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName, ExternalName: host},
+		Namespace: Namespace, Name: name,
+		Spec: corev1.ServiceSpec{Type: corev1.ServiceTypeExternalName, ExternalName: host},
 	}
 }
 

@@ -29,7 +29,7 @@ func (r *packageRuntime) identify(
 ) error {
 	pod := &template.Template.Spec
 	pod.ServiceAccountName = cmp.Or(pod.ServiceAccountName, rev.GetName())
-	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: pod.ServiceAccountName}}
+	account := &corev1.ServiceAccount{Namespace: Namespace, Name: pod.ServiceAccountName}
 	content, err := kubeconfigFor(ctx, r.kube, r.o.Config, account)
 	if err != nil {
 		return err
@@ -79,10 +79,8 @@ func deploymentFor(rev client.Object, template appsv1.DeploymentSpec) *appsv1.De
 	}
 	pod.Spec.Containers[0].Image = "none"
 	return &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: Namespace, Name: rev.GetName(),
-			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(rev, kind)},
-		},
-		Spec: *spec,
+		Namespace: Namespace, Name: rev.GetName(),
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(rev, kind)},
+		Spec:            *spec,
 	}
 }

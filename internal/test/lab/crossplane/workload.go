@@ -17,7 +17,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
@@ -193,9 +192,9 @@ func (r *packageRuntime) certify(ctx context.Context, w *workload, dir string) e
 		}
 		data := map[string][]byte{corev1.TLSCertKey: pair.Cert, corev1.TLSPrivateKeyKey: pair.Key, corev1.ServiceAccountRootCAKey: ca.Cert}
 		secret := &corev1.Secret{
-			ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: w.revision + "-" + kind},
-			Type:       corev1.SecretTypeOpaque,
-			Data:       data,
+			Namespace: Namespace, Name: w.revision + "-" + kind,
+			Type: corev1.SecretTypeOpaque,
+			Data: data,
 		}
 		if err := createOrUpdate(ctx, r.kube, secret); err != nil {
 			return err

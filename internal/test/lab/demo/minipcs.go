@@ -93,12 +93,12 @@ func (p *miniPCs) startFactory(ctx context.Context) error {
 
 // expand returns the objects that Crossplane would compose from the topology, preceded by their namespace.
 func (p *miniPCs) expand() []client.Object {
-	cluster := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: miniName, Name: miniName}}
+	cluster := &v1alpha1.TalosCluster{Namespace: miniName, Name: miniName}
 	cluster.Spec.ForProvider = roster.Cluster(p.spec)
 	cluster.Spec.WriteConnectionSecretToReference = &xpv2.LocalSecretReference{Name: miniConnection().Name}
-	objects := []client.Object{&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: miniName}}, cluster}
+	objects := []client.Object{&corev1.Namespace{Name: miniName}, cluster}
 	for _, listed := range roster.List(p.spec) {
-		m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: miniName, Name: listed.Name}}
+		m := &v1alpha1.TalosMachine{Namespace: miniName, Name: listed.Name}
 		m.Spec.ForProvider = listed.Parameters
 		m.Spec.ForProvider.ClusterRef = &v1alpha1.ClusterReference{Name: miniName}
 		objects = append(objects, m)

@@ -112,7 +112,7 @@ func (d *Demo) addPatch(ctx context.Context, inline string) error {
 	if err != nil {
 		return err
 	}
-	patch := v1alpha1.ClusterConfigPatch{ConfigPatch: v1alpha1.ConfigPatch{Inline: inline}}
+	patch := v1alpha1.ClusterConfigPatch{Inline: inline}
 	return d.setPatches(ctx, append(c.Spec.ForProvider.ConfigPatches, patch))
 }
 

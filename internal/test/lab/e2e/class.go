@@ -315,7 +315,7 @@ func (c *classRun) addWorkers(ctx context.Context) error {
 func (c *classRun) deployPods(ctx context.Context) error {
 	labels := map[string]string{"app": "web"}
 	_, err := c.admin.AppsV1().Deployments(namespace).Create(ctx, &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Name: "web"},
+		Name: "web",
 		Spec: appsv1.DeploymentSpec{
 			Replicas: ptr.To[int32](webPods), Selector: &metav1.LabelSelector{MatchLabels: labels},
 			Template: corev1.PodTemplateSpec{
@@ -423,7 +423,7 @@ func (c *classRun) delete(ctx context.Context, cascade string) error {
 			return errors.Join(fmt.Errorf("objects remain: %s", left), err)
 		}
 		// The Secret of a handover belongs to the tenant, so the teardown keeps it.
-		imported := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: importedSecret}}
+		imported := &corev1.Secret{Namespace: namespace, Name: importedSecret}
 		return errors.Join(client.IgnoreNotFound(c.kube.Delete(ctx, imported)), c.nothingRemains(ctx))
 	})
 }

@@ -39,8 +39,8 @@ func (c *classRun) cancelRemoval(ctx context.Context) error {
 	}
 	budgets := c.admin.PolicyV1().PodDisruptionBudgets(namespace)
 	budget := &policyv1.PodDisruptionBudget{
-		ObjectMeta: metav1.ObjectMeta{Name: "web"},
-		Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{}, MaxUnavailable: new(intstr.FromInt32(0))},
+		Name: "web",
+		Spec: policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{}, MaxUnavailable: new(intstr.FromInt32(0))},
 	}
 	isBlocked := func(ctx context.Context) error {
 		t, err := c.topology(ctx, c.kind, c.name)
@@ -100,7 +100,7 @@ func (c *classRun) handOver(ctx context.Context) error {
 			return c.kubectlAll(ctx, "patch secret "+pki.Name+` --type=merge -p={"metadata":{"finalizers":null}}`, "delete secret "+pki.Name)
 		},
 		func() error {
-			err := c.kube.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: importedSecret}, Data: pki.Data})
+			err := c.kube.Create(ctx, &corev1.Secret{Namespace: namespace, Name: importedSecret, Data: pki.Data})
 			for _, o := range saved {
 				err = errors.Join(err, c.kube.Create(ctx, o))
 			}

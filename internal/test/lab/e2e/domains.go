@@ -156,7 +156,7 @@ func (c *classRun) checkQuorum(ctx context.Context, down *unstructured.Unstructu
 	if healthy := slices.DeleteFunc(machines, func(m lab.Machine) bool { return !m.EtcdHealthy }); len(healthy) != c.controlPlanes-1 {
 		return errors.Join(fmt.Errorf("%d etcd members are healthy while %s is down", len(healthy), down.GetName()), err)
 	}
-	written := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "written-in-outage"}}
+	written := &corev1.ConfigMap{Name: "written-in-outage"}
 	_, err = c.admin.CoreV1().ConfigMaps(namespace).Create(ctx, written, metav1.CreateOptions{})
 	return err
 }

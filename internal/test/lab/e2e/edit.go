@@ -7,7 +7,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
@@ -60,7 +59,7 @@ func (e *E2E) poolGrows(ctx context.Context) error {
 	pool := &e.claim.Spec.Pools[0]
 	list(&pool.Machines, "worker-2", spare)
 	list(&pool.Machines, "worker-3", another)
-	pool.Replicas = ptr.To(1)
+	pool.Replicas = new(1)
 	if err := e.write(ctx, e.claim); err != nil {
 		return err
 	}
@@ -70,7 +69,7 @@ func (e *E2E) poolGrows(ctx context.Context) error {
 	if err := e.object(ctx, claimName+"-worker-2", &v1alpha1.TalosMachine{}); !kerrors.IsNotFound(err) {
 		return errors.Join(errors.New("an unused machine has a TalosMachine"), err)
 	}
-	pool.Replicas = ptr.To(3)
+	pool.Replicas = new(3)
 	if err := e.write(ctx, e.claim); err != nil {
 		return err
 	}
@@ -88,7 +87,7 @@ func (e *E2E) poolShrinks(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	e.claim.Spec.Pools[0].Replicas = ptr.To(1)
+	e.claim.Spec.Pools[0].Replicas = new(1)
 	if err := e.write(ctx, e.claim); err != nil {
 		return err
 	}

@@ -234,7 +234,7 @@ func (r *editRun) takeOutAndReturn(ctx context.Context, kind soak.EditKind, name
 func (r *editRun) operate(ctx context.Context, kind v1alpha1.OperationKind, machine string) error {
 	r.operations++
 	op := &v1alpha1.TalosOperation{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: fmt.Sprintf("soak-%d", r.operations)},
+		Namespace: namespace, Name: fmt.Sprintf("soak-%d", r.operations),
 		Spec: v1alpha1.TalosOperationSpec{
 			Kind: kind, ClusterRef: v1alpha1.ClusterReference{Name: r.name}, Targets: v1alpha1.OperationTargets{Machines: []string{machine}},
 		},

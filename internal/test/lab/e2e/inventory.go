@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 
-	"k8s.io/utils/ptr"
-
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 )
 
@@ -22,9 +20,9 @@ func (e *E2E) scales(ctx context.Context) error {
 		return err
 	}
 	pools := e.claim.Spec.Pools
-	pool := topology.Pool{Name: "rack", Settings: pools[0].Settings, Replicas: ptr.To(0), From: &topology.Source{Inventory: "rack"}}
+	pool := topology.Pool{Name: "rack", Settings: pools[0].Settings, Replicas: new(0), From: &topology.Source{Inventory: "rack"}}
 	write := func(replicas int) error {
-		pool.Replicas = ptr.To(replicas)
+		pool.Replicas = new(replicas)
 		e.claim.Spec.Pools = append(pools[:len(pools):len(pools)], pool)
 		return e.write(ctx, e.claim)
 	}

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
@@ -62,7 +61,7 @@ func (r jobRun) jobs() []job {
 	}
 	patch := func(text string) func(context.Context) error {
 		return edit(func(s *topology.TalosTopologySpec) {
-			s.ConfigPatches = append(s.ConfigPatches, v1alpha1.ClusterConfigPatch{ConfigPatch: v1alpha1.ConfigPatch{Inline: text}})
+			s.ConfigPatches = append(s.ConfigPatches, v1alpha1.ClusterConfigPatch{Inline: text})
 		})
 	}
 	cli := func(args ...string) func(context.Context) error {
@@ -214,7 +213,7 @@ func (r jobRun) lastSnapshot(ctx context.Context) (string, error) {
 
 // operate creates a TalosOperation, and waits until it has succeeded.
 func (r jobRun) operate(ctx context.Context, kind v1alpha1.OperationKind) (err error) {
-	op := &v1alpha1.TalosOperation{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, GenerateName: "job-"}}
+	op := &v1alpha1.TalosOperation{Namespace: namespace, GenerateName: "job-"}
 	op.Spec.Kind, op.Spec.ClusterRef.Name = kind, claimName
 	if kind == v1alpha1.OperationRestore {
 		c := &v1alpha1.TalosCluster{}

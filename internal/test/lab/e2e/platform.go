@@ -222,7 +222,7 @@ func (p *platformRun) connectAsArgoCD(ctx context.Context) (kubernetes.Interface
 	}
 	return kubernetes.NewForConfig(&rest.Config{
 		Host: string(data["server"]), Timeout: poll,
-		TLSClientConfig: rest.TLSClientConfig{CAData: config.TLS.CA, CertData: config.TLS.Cert, KeyData: config.TLS.Key},
+		CAData: config.TLS.CA, CertData: config.TLS.Cert, KeyData: config.TLS.Key,
 	})
 }
 
@@ -231,7 +231,7 @@ func (p *platformRun) checkArgoCD(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	app := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "app"}}
+	app := &corev1.ConfigMap{Name: "app"}
 	if _, err := argo.CoreV1().ConfigMaps(metav1.NamespaceDefault).Create(ctx, app, metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("cannot create a ConfigMap as Argo CD: %w", err)
 	}

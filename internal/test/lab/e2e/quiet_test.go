@@ -52,7 +52,7 @@ func (r replay) Watch(_ context.Context, _ client.ObjectList, opts ...client.Lis
 
 func TestCheckNoWrites(t *testing.T) {
 	cluster := func(first, second int64, healthy string) *v1alpha1.TalosCluster {
-		c := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{ResourceVersion: "1"}}
+		c := &v1alpha1.TalosCluster{ResourceVersion: "1"}
 		c.Status.AtProvider.Etcd.Members = []v1alpha1.EtcdMemberObservation{
 			{ID: "a1", DatabaseMiB: first, Healthy: healthy}, {ID: "b2", DatabaseMiB: second},
 		}

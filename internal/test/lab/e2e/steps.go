@@ -18,7 +18,7 @@ type step struct {
 func (e *E2E) steps() []step {
 	in := func(parts ...Part) func(string, func(context.Context) error) step {
 		return func(description string, run func(context.Context) error) step {
-			return step{Check: probe.Check{Name: description, Run: run}, parts: parts}
+			return step{Name: description, Run: run, parts: parts}
 		}
 	}
 	// Measurements need unused machines, because a machine from an earlier cluster may need an upgrade first.

@@ -101,7 +101,7 @@ func (s *suite) createCluster(ctx context.Context) error {
 }
 
 func (s *suite) newProviderConfig() *v1alpha1.ClusterProviderConfig {
-	config := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	config := &v1alpha1.ClusterProviderConfig{Name: "default"}
 	config.Spec.Credentials.Source = xpv2.CredentialsSourceNone
 	config.Spec.Timeouts = v1alpha1.Timeouts{
 		Request: &metav1.Duration{Duration: 40 * time.Second}, Dial: &metav1.Duration{Duration: 20 * time.Second},
@@ -120,9 +120,9 @@ func (s *suite) newCluster() *v1alpha1.TalosCluster {
 		Network:      &v1alpha1.ClusterNetwork{CNI: "none"},
 		Rollout:      v1alpha1.Rollout{AcceptDowntime: true},
 		ConfigPatches: []v1alpha1.ClusterConfigPatch{
-			{ConfigPatch: v1alpha1.ConfigPatch{Inline: isolationPatch}},
-			{Scope: v1alpha1.PatchScopeControlPlane, ConfigPatch: v1alpha1.ConfigPatch{Inline: contract.MinimalControlPlanePatch}},
-			{Scope: v1alpha1.PatchScopeControlPlane, ConfigPatch: v1alpha1.ConfigPatch{Inline: slowEtcdPatch}},
+			{Inline: isolationPatch},
+			{Scope: v1alpha1.PatchScopeControlPlane, Inline: contract.MinimalControlPlanePatch},
+			{Scope: v1alpha1.PatchScopeControlPlane, Inline: slowEtcdPatch},
 		},
 	}
 	return cluster
@@ -189,7 +189,7 @@ func (s *suite) setPatch(name string, scope v1alpha1.PatchScope, patch string) f
 			return strings.HasPrefix(c.Inline, header)
 		})
 		if patch != "" {
-			added := v1alpha1.ClusterConfigPatch{Scope: scope, ConfigPatch: v1alpha1.ConfigPatch{Inline: header + patch}}
+			added := v1alpha1.ClusterConfigPatch{Scope: scope, Inline: header + patch}
 			p.ConfigPatches = append(p.ConfigPatches, added)
 		}
 	})

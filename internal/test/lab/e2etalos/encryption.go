@@ -190,7 +190,7 @@ func (s *suite) createFileWriter(ctx context.Context) error {
 	_, err = c.CoreV1().Pods(metav1.NamespaceSystem).Create(ctx, &corev1.Pod{ObjectMeta: name, Spec: corev1.PodSpec{
 		NodeName: workerName, HostNetwork: true, RestartPolicy: corev1.RestartPolicyOnFailure,
 		ServiceAccountName: fileWriterName, AutomountServiceAccountToken: new(false),
-		Volumes: []corev1.Volume{{Name: "data", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: dir}}}},
+		Volumes: []corev1.Volume{{Name: "data", HostPath: &corev1.HostPathVolumeSource{Path: dir}}},
 		Containers: []corev1.Container{{
 			Name: "writer", Image: talosimage.FileWriter, Args: []string{keptFile, keptContent},
 			VolumeMounts: []corev1.VolumeMount{{Name: "data", MountPath: dir}},

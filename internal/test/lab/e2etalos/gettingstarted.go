@@ -97,7 +97,7 @@ func (s *suite) initTopology(ctx context.Context, flags ...string) (*topology.Ta
 	settings := s.newCluster().Spec.ForProvider
 	t.Spec.Network, t.Spec.ConfigPatches = settings.Network, settings.ConfigPatches
 	t.Spec.ConfigPatches = append(t.Spec.ConfigPatches,
-		v1alpha1.ClusterConfigPatch{Scope: v1alpha1.PatchScopeControlPlane, ConfigPatch: v1alpha1.ConfigPatch{Inline: lowLoadPatch}})
+		v1alpha1.ClusterConfigPatch{Scope: v1alpha1.PatchScopeControlPlane, Inline: lowLoadPatch})
 	return t, expect("the number of control plane nodes from ichorctl init", len(t.Spec.ControlPlanes.Machines), len(s.guests))
 }
 

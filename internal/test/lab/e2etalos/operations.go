@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -16,7 +15,7 @@ import (
 func (s *suite) operate(ctx context.Context, spec v1alpha1.TalosOperationSpec) (*v1alpha1.TalosOperation, error) {
 	spec.ClusterRef.Name = clusterName
 	op := &v1alpha1.TalosOperation{
-		ObjectMeta: metav1.ObjectMeta{Namespace: s.namespace, GenerateName: strings.ToLower(string(spec.Kind)) + "-"}, Spec: spec,
+		Namespace: s.namespace, GenerateName: strings.ToLower(string(spec.Kind)) + "-", Spec: spec,
 	}
 	if err := probe.StartOperation(ctx, s.kube, op); err != nil {
 		return nil, fmt.Errorf("cannot create the %s operation: %w", spec.Kind, err)

@@ -107,7 +107,7 @@ func (s *suite) createMarker(m *marker) func(context.Context) error {
 		if err != nil {
 			return err
 		}
-		object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "marker-"}}
+		object := &corev1.ConfigMap{GenerateName: "marker-"}
 		if object, err = c.CoreV1().ConfigMaps(metav1.NamespaceDefault).Create(ctx, object, metav1.CreateOptions{}); err != nil {
 			return err
 		}

@@ -80,7 +80,7 @@ func (s *suite) createSharedHardwareCluster(ctx context.Context) error {
 	p := &cluster.Spec.ForProvider
 	p.Installer = &v1alpha1.Installer{Image: "registry.example.org/installer:" + s.artifacts.Talos}
 	p.ConfigPatches = append(p.ConfigPatches, v1alpha1.ClusterConfigPatch{
-		ConfigPatch: v1alpha1.ConfigPatch{Inline: staticAddressPatch, Substitute: true},
+		Inline: staticAddressPatch, Substitute: true,
 	})
 	machine := func(name string, role v1alpha1.MachineRole, g *guest.Machine) *v1alpha1.TalosMachine {
 		m := s.newMachine(name, role, g)

@@ -229,8 +229,8 @@ func AdminConfig(pki PKI, at netip.AddrPort) (*rest.Config, error) {
 		return nil, err
 	}
 	return &rest.Config{
-		Host:            "https://" + at.String(),
-		TLSClientConfig: rest.TLSClientConfig{CAData: pki.CA.Cert, CertData: admin.Cert, KeyData: admin.Key},
+		Host:   "https://" + at.String(),
+		CAData: pki.CA.Cert, CertData: admin.Cert, KeyData: admin.Key,
 		// The defaults (5 and 10) throttle tests that talk to their own server.
 		QPS:   200,
 		Burst: 400,

@@ -64,7 +64,7 @@ func TestStopLeavesNothing(t *testing.T) {
 	namespaces := client.CoreV1().Namespaces()
 	if _, err := namespaces.Create(
 		t.Context(),
-		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "mine"}},
+		&corev1.Namespace{Name: "mine"},
 		metav1.CreateOptions{},
 	); err != nil {
 		t.Fatal(err)

@@ -31,19 +31,18 @@ const (
 // Harmless is what every machine can take while it runs. API servers restart for it.
 func Harmless() []v1alpha1.ClusterConfigPatch {
 	return []v1alpha1.ClusterConfigPatch{
-		{ConfigPatch: v1alpha1.ConfigPatch{Inline: "machine: {sysctls: {vm.swappiness: '17'}}"}},
+		{Inline: "machine: {sysctls: {vm.swappiness: '17'}}"},
 		{
-			Scope:       v1alpha1.PatchScopeControlPlane,
-			ConfigPatch: v1alpha1.ConfigPatch{Inline: "cluster: {apiServer: {extraArgs: {event-ttl: 2h}}}"},
+			Scope:  v1alpha1.PatchScopeControlPlane,
+			Inline: "cluster: {apiServer: {extraArgs: {event-ttl: 2h}}}",
 		},
 	}
 }
 
 // CutOff gives a machine an address at which nobody reaches it.
 func CutOff() []v1alpha1.ClusterConfigPatch {
-	return []v1alpha1.ClusterConfigPatch{{ConfigPatch: v1alpha1.ConfigPatch{
-		Inline: "machine: {network: {interfaces: [{interface: eth0, addresses: [10.99.0.1/24]}]}}",
-	}}}
+	return []v1alpha1.ClusterConfigPatch{{
+		Inline: "machine: {network: {interfaces: [{interface: eth0, addresses: [10.99.0.1/24]}]}}"}}
 }
 
 // A Rollout is a change that goes from one machine to the next while somebody looks on.

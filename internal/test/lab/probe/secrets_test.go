@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // bundleYAML is a secrets bundle as Talos writes it, with made-up secrets.
@@ -85,7 +84,7 @@ func TestFindIn(t *testing.T) {
 func TestLearnFrom(t *testing.T) {
 	for _, key := range []string{"secrets.yaml", "kubeconfig", "talosconfig"} {
 		secrets := Secrets{}
-		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "one"}, Data: map[string][]byte{key: []byte("{token: a-secret-value, url: " +
+		s := &corev1.Secret{Name: "one", Data: map[string][]byte{key: []byte("{token: a-secret-value, url: " +
 			"not-a-secret}")}}
 		if err := secrets.LearnFrom(s); err != nil {
 			t.Fatal(err)

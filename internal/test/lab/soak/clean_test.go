@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -19,8 +18,8 @@ import (
 // TestLogsAreRedacted holds that logs lose the secrets that there are now and those that were learned before, also when nobody answers.
 func TestLogsAreRedacted(t *testing.T) {
 	there := &corev1.Secret{
-		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: pkiSecret},
-		Data:       map[string][]byte{"secrets.yaml": []byte("{secrets: {bootstraptoken: abcdef.0123456789abcdef}}")},
+		Namespace: namespace, Name: pkiSecret,
+		Data: map[string][]byte{"secrets.yaml": []byte("{secrets: {bootstraptoken: abcdef.0123456789abcdef}}")},
 	}
 	before := there.DeepCopy()
 	before.Data["secrets.yaml"] = []byte("{cluster: {secret: learned-before}}")

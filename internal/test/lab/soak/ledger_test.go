@@ -12,7 +12,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes/scheme"
-	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
@@ -21,11 +20,9 @@ import (
 func stored(t *testing.T, holder string) []byte {
 	t.Helper()
 	lease := &coordinationv1.Lease{
-		TypeMeta: metav1.TypeMeta{
-			APIVersion: "coordination.k8s.io/v1",
-			Kind:       "Lease",
-		},
-		Spec: coordinationv1.LeaseSpec{HolderIdentity: ptr.To(holder)},
+		APIVersion: "coordination.k8s.io/v1",
+		Kind:       "Lease",
+		Spec:       coordinationv1.LeaseSpec{HolderIdentity: new(holder)},
 	}
 	var b bytes.Buffer
 	if err := protobuf.NewSerializer(scheme.Scheme, scheme.Scheme).Encode(lease, &b); err != nil {

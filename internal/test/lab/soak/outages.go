@@ -36,7 +36,7 @@ func (c *campaign) stopManagement(ctx context.Context, e Event) (string, error) 
 
 // lease of the cluster. If nobody holds the lock there is none, and it is only named.
 func (c *campaign) lease(ctx context.Context) (lease *coordinationv1.Lease, there bool, err error) {
-	lease = &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: leaseName}}
+	lease = &coordinationv1.Lease{Namespace: namespace, Name: leaseName}
 	err = c.kube.Get(ctx, client.ObjectKeyFromObject(lease), lease)
 	return lease, err == nil, client.IgnoreNotFound(err)
 }
@@ -79,7 +79,7 @@ func (c *campaign) steal(ctx context.Context, e Event) (string, error) {
 
 func (c *campaign) rob(ctx context.Context, lease *coordinationv1.Lease, there, clean bool) error {
 	now := metav1.NewMicroTime(time.Now())
-	lease.Spec.HolderIdentity, lease.Spec.AcquireTime, lease.Spec.RenewTime = ptr.To(thief), &now, &now
+	lease.Spec.HolderIdentity, lease.Spec.AcquireTime, lease.Spec.RenewTime = new(thief), &now, &now
 	lease.Spec.LeaseDurationSeconds = ptr.To(int32(lifetime / time.Second))
 	if clean {
 		lease.Annotations = nil
@@ -96,7 +96,7 @@ func (c *campaign) giveBack(ctx context.Context, lease *coordinationv1.Lease) er
 		return nil
 	}
 	return client.IgnoreNotFound(
-		c.kube.Delete(ctx, lease, client.Preconditions{UID: ptr.To(lease.GetUID()), ResourceVersion: ptr.To(lease.GetResourceVersion())}),
+		c.kube.Delete(ctx, lease, client.Preconditions{UID: new(lease.GetUID()), ResourceVersion: new(lease.GetResourceVersion())}),
 	)
 }
 

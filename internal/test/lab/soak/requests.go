@@ -118,9 +118,9 @@ func (c *campaign) endpoint() string {
 }
 
 func (c *campaign) declareCluster(ctx context.Context) error {
-	site := &v1alpha1.ClusterProviderConfig{ObjectMeta: metav1.ObjectMeta{Name: "default"}}
+	site := &v1alpha1.ClusterProviderConfig{Name: "default"}
 	site.Spec.Credentials.Source = xpv2.CredentialsSourceNone
-	t := &v1alpha1.TalosCluster{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: clusterName}}
+	t := &v1alpha1.TalosCluster{Namespace: namespace, Name: clusterName}
 	p := &t.Spec.ForProvider
 	p.Endpoint = c.endpoint()
 	p.ControlPlane.Count = c.plan.Size
@@ -136,7 +136,7 @@ func (c *campaign) declareCluster(ctx context.Context) error {
 
 // declare a machine. The judge has to know before whether it is approved.
 func (c *campaign) declare(ctx context.Context, name string, role v1alpha1.MachineRole, address string, approved bool) error {
-	m := &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	m := &v1alpha1.TalosMachine{Namespace: namespace, Name: name}
 	p := &m.Spec.ForProvider
 	p.ClusterRef = &v1alpha1.ClusterReference{Name: clusterName}
 	p.Role, p.Approved, p.Address = role, approved, address
@@ -307,7 +307,7 @@ func (c *campaign) callOff(ctx context.Context, e Event) (string, error) {
 		}
 		c.tellf("        %s is deleted; the removal will be canceled after %s", name, e.For)
 		c.until(ctx, e.For)
-		m = &v1alpha1.TalosMachine{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+		m = &v1alpha1.TalosMachine{Namespace: namespace, Name: name}
 	}
 	was := &v1alpha1.TalosMachine{}
 	err = c.change(ctx, m, func(m *v1alpha1.TalosMachine) {

@@ -19,8 +19,8 @@ func TestMonitorDetectsEarlyDeletion(t *testing.T) {
 	reset.PoweredOn, reset.Stage = true, probe.StageMaintenance
 	pods := func(owner string) []corev1.Pod {
 		return []corev1.Pod{{
-			ObjectMeta: metav1.ObjectMeta{Name: "web", OwnerReferences: []metav1.OwnerReference{{Kind: owner, Controller: new(true)}}},
-			Status:     corev1.PodStatus{Phase: corev1.PodRunning},
+			Name: "web", OwnerReferences: []metav1.OwnerReference{{Kind: owner, Controller: new(true)}},
+			Status: corev1.PodStatus{Phase: corev1.PodRunning},
 		}}
 	}
 	others := []string{"https://127.10.0.12:2380", "https://127.10.0.111:2380"}

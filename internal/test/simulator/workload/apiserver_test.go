@@ -51,7 +51,7 @@ func serversFailAlone(t *testing.T, w *world) {
 		t.Fatalf("the endpoint without one of its servers: %v", err)
 	}
 	defer seen.Stop()
-	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "alone", Labels: map[string]string{"part": "alone"}}}
+	object := &corev1.ConfigMap{Name: "alone", Labels: map[string]string{"part": "alone"}}
 	if _, err := maps.Create(t.Context(), object, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}

@@ -33,7 +33,7 @@ func (w *world) deploy(t *testing.T, name string, replicas int32, annotations ma
 	t.Helper()
 	labels := map[string]string{"app": name}
 	_, err := w.client.AppsV1().Deployments(ns).Create(t.Context(), &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Name: name},
+		Name: name,
 		Spec: appsv1.DeploymentSpec{
 			Replicas: &replicas,
 			Selector: &metav1.LabelSelector{MatchLabels: labels},
@@ -219,7 +219,7 @@ func deploymentRunsOnWorkers(t *testing.T, w *world) {
 func budgetBlocksDrain(t *testing.T, w *world) {
 	all := intstr.FromInt32(3)
 	budget := &policyv1.PodDisruptionBudget{
-		ObjectMeta: metav1.ObjectMeta{Name: "web"},
+		Name: "web",
 		Spec: policyv1.PodDisruptionBudgetSpec{
 			MinAvailable: &all,
 			Selector:     &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}},
@@ -428,7 +428,7 @@ func otherMemberSameAPIServer(t *testing.T, w *world) {
 	moved.Etcd = []netip.AddrPort{w.etcdAgain}
 	w.SetAPIServers([]APIServer{moved})
 	// A write goes through only by way of the new address: the connections to the old one are cut.
-	object := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "over-the-other-member"}}
+	object := &corev1.ConfigMap{Name: "over-the-other-member"}
 	within(t, "the API writes again", func() bool {
 		_, err := w.client.CoreV1().ConfigMaps(ns).Create(t.Context(), object, metav1.CreateOptions{})
 		return err == nil || kerrors.IsAlreadyExists(err)

@@ -128,7 +128,7 @@ func (f *Fake) listOrWatch(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	nodes = slices.DeleteFunc(nodes, func(n *corev1.Node) bool { return !selector.Matches(fields.Set{metav1.ObjectNameField: n.GetName()}) })
-	list := &corev1.NodeList{ListMeta: metav1.ListMeta{ResourceVersion: strconv.Itoa(version)}}
+	list := &corev1.NodeList{ResourceVersion: strconv.Itoa(version)}
 	if more := int64(len(nodes)) - o.Limit; o.Limit > 0 && more > 0 {
 		nodes, list.RemainingItemCount = nodes[:o.Limit], &more
 	}
@@ -151,9 +151,8 @@ func (f *Fake) watch(w http.ResponseWriter, r *http.Request, o metav1.ListOption
 		for _, n := range nodes {
 			pending = append(pending, watch.Event{Type: watch.Added, Object: n})
 		}
-		pending = append(pending, watch.Event{Type: watch.Bookmark, Object: &corev1.Node{ObjectMeta: metav1.ObjectMeta{
-			ResourceVersion: strconv.Itoa(version), Annotations: map[string]string{metav1.InitialEventsAnnotationKey: "true"},
-		}}})
+		pending = append(pending, watch.Event{Type: watch.Bookmark, Object: &corev1.Node{
+			ResourceVersion: strconv.Itoa(version), Annotations: map[string]string{metav1.InitialEventsAnnotationKey: "true"}}})
 	} else if since, err := strconv.Atoi(o.ResourceVersion); err == nil {
 		version = min(since, version)
 	}

@@ -179,8 +179,8 @@ func machine(name string, i byte, controlPlane bool) Node {
 		n.Manifests = &Manifests{Objects: []*unstructured.Unstructured{kubeProxy()}}
 		for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
 			n.StaticPods = append(n.StaticPods, StaticPod{Hash: "one", Manifest: &corev1.Pod{
-				ObjectMeta: metav1.ObjectMeta{Name: name},
-				Spec:       corev1.PodSpec{HostNetwork: true, Containers: []corev1.Container{{Name: name, Image: "none"}}},
+				Name: name,
+				Spec: corev1.PodSpec{HostNetwork: true, Containers: []corev1.Container{{Name: name, Image: "none"}}},
 			}})
 		}
 	}

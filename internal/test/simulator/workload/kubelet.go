@@ -157,8 +157,8 @@ func (s *session) renewLease(ctx context.Context, node *corev1.Node) error {
 	if kerrors.IsNotFound(err) {
 		holder, seconds := node.Name, int32(leaseSeconds)
 		_, err = leases.Create(ctx, &coordinationv1.Lease{
-			ObjectMeta: metav1.ObjectMeta{Name: node.Name, OwnerReferences: []metav1.OwnerReference{ownedByNode(node)}},
-			Spec:       coordinationv1.LeaseSpec{HolderIdentity: &holder, LeaseDurationSeconds: &seconds, RenewTime: &now},
+			Name: node.Name, OwnerReferences: []metav1.OwnerReference{ownedByNode(node)},
+			Spec: coordinationv1.LeaseSpec{HolderIdentity: &holder, LeaseDurationSeconds: &seconds, RenewTime: &now},
 		}, metav1.CreateOptions{})
 	}
 	if err != nil {

@@ -190,9 +190,8 @@ func TestStopTime(t *testing.T) {
 	}
 	for name, tc := range cases {
 		t.Run(name, func(t *testing.T) {
-			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
-				DeletionGracePeriodSeconds: &grace, Annotations: map[string]string{StopAnnotation: tc.stop},
-			}}
+			pod := &corev1.Pod{
+				DeletionGracePeriodSeconds: &grace, Annotations: map[string]string{StopAnnotation: tc.stop}}
 			if takes, ends := c.stopTime(pod); takes != tc.takes || ends != tc.ends {
 				t.Errorf("%s\ngot %v, %t; want %v, %t", tc.reason, takes, ends, tc.takes, tc.ends)
 			}
