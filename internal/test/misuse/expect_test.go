@@ -143,20 +143,25 @@ func (o observer) nothing(machine string) {
 // nothingBut expects exactly these calls, also while the provider went on.
 func (o observer) nothingBut(machine string, calls ...string) {
 	o.w.t.Helper()
-	now := o.w.watch()
+	o.w.watch().awaitLooks(machine, 3)
+	o.expect(calls...)
+}
+
+// awaitLooks waits until the provider has read the version of a machine n times.
+func (o observer) awaitLooks(machine string, n int) {
+	o.w.t.Helper()
 	o.w.await("the provider looks at "+machine, func() error {
 		looks := 0
-		for _, r := range o.w.fleet.Log().Since(now.since) {
+		for _, r := range o.w.fleet.Log().Since(o.since) {
 			if r.Machine == machine && strings.HasSuffix(r.Method, "/Version") {
 				looks++
 			}
 		}
-		if looks < 3 {
+		if looks < n {
 			return fmt.Errorf("it did %d times", looks)
 		}
 		return nil
 	})
-	o.expect(calls...)
 }
 
 // members are the voters of etcd, as a member of it says that is asked past everything else.

@@ -2,6 +2,7 @@ package misuse
 
 import (
 	"errors"
+	"strconv"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -78,7 +79,13 @@ func (w *world) managementPoliciesWithoutDelete(s *transcript) {
 	}
 	w.apply(workerManifest())
 	w.awaitReady(worker)
-	o.nothing("m4")
+	// An idle worker is polled too rarely for a test, so a change of its metadata causes each reconcile.
+	for i := range 3 {
+		before := w.watch()
+		w.change(m, ns, worker, func() { meta.AddAnnotations(m, map[string]string{"example.org/edit": strconv.Itoa(i)}) })
+		before.awaitLooks("m4", 1)
+	}
+	o.expect()
 }
 
 // pausedMidRemoval: a removal, by a foreground deletion, is paused half-way. What the object owned is gone by then.
