@@ -11,7 +11,7 @@ import (
 
 func TestNeedsReconcile(t *testing.T) {
 	deleted := metav1.Unix(1, 0)
-	own, both := []string{v1alpha1.FinalizerMachine}, []string{v1alpha1.FinalizerMachine, metav1.FinalizerDeleteDependents}
+	own, both := []string{v1alpha1.FinalizerMachine}, []string{v1alpha1.FinalizerMachine, "example.org/other"}
 
 	for name, tc := range map[string]struct {
 		before, after metav1.ObjectMeta

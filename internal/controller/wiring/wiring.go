@@ -9,6 +9,7 @@ import (
 	"github.com/crossplane/crossplane-runtime/v2/pkg/controller"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/reconciler/managed"
+	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
 	"k8s.io/utils/clock"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -97,6 +98,9 @@ func ManagedOptions(o Options, name string, record event.Recorder, uncached clie
 		managed.WithTimeout(survey.ReconcileTimeout),
 		managed.WithPollInterval(o.PollInterval),
 		managed.WithManagementPolicies(),
+		// A removal works without its ProviderConfig. A finalizer on each usage would only cost writes, and block the deletion of usages that
+		// a backup tool has restored.
+		managed.WithProviderConfigUsageCleaner(resource.NewNopProviderConfigUsageCleaner()),
 	}
 	if o.MetricOptions != nil && o.MetricOptions.MRMetrics != nil {
 		opts = append(opts, managed.WithMetricRecorder(o.MetricOptions.MRMetrics))

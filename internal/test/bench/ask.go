@@ -62,7 +62,8 @@ func Ask(ctx context.Context, in io.Reader, out io.Writer) (err error) {
 	}
 	r := managed.NewReconciler(muteManager{mgr}, resource.ManagedKind(v1alpha1.TalosMachineGroupVersionKind),
 		managed.WithTypedExternalConnector(managed.TypedExternalConnectorFn[*v1alpha1.TalosMachine](connect)),
-		managed.WithFinalizer(resource.NewNopFinalizer()), managed.WithInitializers(), managed.WithPollInterval(Poll))
+		managed.WithFinalizer(resource.NewNopFinalizer()), managed.WithInitializers(), managed.WithPollInterval(Poll),
+		managed.WithProviderConfigUsageCleaner(resource.NewNopProviderConfigUsageCleaner()))
 	if err := ctrl.NewControllerManagedBy(mgr).For(&v1alpha1.TalosMachine{}).Complete(r); err != nil {
 		return fmt.Errorf("cannot set up the controller: %w", err)
 	}
