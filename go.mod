@@ -37,7 +37,7 @@ require (
 	go.etcd.io/etcd/etcdutl/v3 v3.6.18
 	go.etcd.io/etcd/server/v3 v3.6.18
 	go.uber.org/zap v1.28.0
-	go.yaml.in/yaml/v4 v4.0.0
+	go.yaml.in/yaml/v4 v4.0.0-rc.6
 	golang.org/x/crypto/x509roots/fallback v0.0.0-20261222204925-9fdfd382df7f
 	golang.org/x/mod v0.44.0
 	golang.org/x/sync v0.25.0
