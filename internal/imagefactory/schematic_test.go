@@ -24,6 +24,11 @@ func TestID(t *testing.T) {
 		"Sorted":     {extensions: []string{"siderolabs/iscsi-tools", "siderolabs/util-linux-tools"}, want: longhorn},
 		"Unsorted":   {extensions: []string{"siderolabs/util-linux-tools", "siderolabs/iscsi-tools"}, want: longhorn},
 		"Prefixes":   {extensions: []string{"util-linux-tools", "siderolabs/util-linux-tools", "iscsi-tools"}, want: longhorn},
+		// Versions of the YAML library quote these values differently. Another ID would upgrade the machines.
+		"QuotedOptions": {
+			overlay: Overlay{Image: "i", Name: "x", Options: map[string]string{"a": "on", "b": "c \nd"}},
+			want:    "95f927111708111635bbaa7351af72e476c4384ce7dedd97d3cbeb4624681a29",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := New(tc.extensions, tc.args, tc.overlay)
