@@ -28,10 +28,10 @@ data:
     if synced ~= nil and paused[synced.reason] then
       return { status = "Suspended", message = "Paused: the resource is not reconciled" }
     end
-    -- A claim is synced before its composite is reconciled, so its state may describe the previous spec.
-    local claim = obj.kind == "TalosTopologyClaim" and (conditions.ClaimObserved or {})
+    -- Synced can have the latest generation while the state of a topology or claim still describes the previous spec.
+    local composed = obj.kind == "TalosTopologyClaim" and (conditions.ClaimObserved or {}) or conditions.SpecObserved
     if synced == nil or (synced.observedGeneration or obj.metadata.generation) ~= obj.metadata.generation or
-        (claim and claim.status ~= "Unknown" and claim.message ~= "Generation " .. tostring(obj.metadata.generation)) then
+        (composed and composed.status ~= "Unknown" and composed.message ~= "Generation " .. tostring(obj.metadata.generation)) then
       return { status = "Progressing", message = "The latest change has not been reconciled yet" }
     end
     if valid ~= nil and valid.status == "False" then

@@ -38,7 +38,8 @@ spec:
     - apiVersion: ichor.maesh.dev/v1alpha1
       kind: TalosCluster
       inProgress: &stale >-
-        status.conditions.exists(c, c.type == 'Synced' && has(c.observedGeneration) && c.observedGeneration != metadata.generation)
+        status.conditions.exists(c, (c.type == 'Synced' && has(c.observedGeneration) && c.observedGeneration != metadata.generation) ||
+          (c.type == 'SpecObserved' && c.status != 'Unknown' && c.message != 'Generation ' + string(metadata.generation)))
       failed: &failed >-
         status.conditions.exists(c, c.type == 'Valid' && c.status == 'False') ||
         has(status.problems) && status.problems.exists(p, p.state != 'Waiting' && p.reason != 'WaitingForCNI' &&

@@ -15,6 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/state"
 )
 
 // labelClaimName is the label with which Crossplane marks the resources of a claim.
@@ -61,7 +62,8 @@ func describePending(u *unstructured.Unstructured, needsAllMachines bool) (strin
 	removal := t.Status.GetCondition(topology.TypeRemoval)
 	vms := t.Status.GetCondition(topology.TypeVMsReady) // Only a topology that uses a class has this condition.
 	switch {
-	case synced.Status != corev1.ConditionTrue || (synced.ObservedGeneration != 0 && synced.ObservedGeneration < u.GetGeneration()):
+	case synced.Status != corev1.ConditionTrue || (synced.ObservedGeneration != 0 && synced.ObservedGeneration < u.GetGeneration()),
+		state.IsUncomposed(u.GetKind(), u.GetGeneration(), &t.Status):
 		return fmt.Sprintf("Crossplane has not applied the latest spec of %s %s yet. %s", u.GetKind(), u.GetName(), synced.Message), nil
 	case needsAllMachines && upToDate.Status != corev1.ConditionTrue:
 		return fmt.Sprintf("%s: %s", upToDate.Reason, upToDate.Message), nil

@@ -29,8 +29,13 @@ func TestWaitAfterTopologyEdit(t *testing.T) {
 		states map[string]state
 		want   string
 	}{
-		"RolledOut":    {topology.KindTopology, map[string]state{topology.KindTopology: {2, "True"}}, "cluster/prod rolled-out"},
-		"NotApplied":   {topology.KindTopology, map[string]state{topology.KindTopology: {1, "True"}}, "has not applied the latest spec"},
+		"RolledOut":     {topology.KindTopology, map[string]state{topology.KindTopology: {2, "True"}}, "cluster/prod rolled-out"},
+		"NotApplied":    {topology.KindTopology, map[string]state{topology.KindTopology: {1, "True"}}, "has not applied the latest spec"},
+		"EditedInAPass": {topology.KindTopology, map[string]state{topology.KindTopology: {2, "True"}}, "has not applied the latest spec"},
+		"ClaimOnlySynced": {
+			topology.KindLegacyTopology, map[string]state{topology.KindClaim: {2, "True"}, topology.KindLegacyTopology: {2, "True"}},
+			"spec of TalosTopologyClaim",
+		},
 		"NotObserved":  {topology.KindTopology, map[string]state{topology.KindTopology: {2, "False"}}, "Behind: 1 of 2"},
 		"NoPermission": {topology.KindTopology, nil, "cluster/prod rolled-out"},
 		"OutdatedVMs":  {topology.KindTopology, map[string]state{topology.KindTopology: {2, "True"}}, "Replacing: 1 of 3 VMs"},
@@ -56,7 +61,12 @@ func TestWaitAfterTopologyEdit(t *testing.T) {
 						map[string]any{"type": "Synced", "status": "True", "observedGeneration": s.synced},
 						map[string]any{"type": topology.TypeMachinesUpToDate, "status": s.upToDate, "reason": "Behind", "message": "1 of 2"},
 					}
-					if name == "OutdatedVMs" {
+					switch name {
+					case "EditedInAPass":
+						all = append(all, map[string]any{"type": topology.TypeSpecObserved, "status": "True", "message": "Generation 1"})
+					case "ClaimOnlySynced":
+						all = append(all, map[string]any{"type": topology.TypeClaimObserved, "status": "True", "message": "Generation 1"})
+					case "OutdatedVMs":
 						all = append(all, map[string]any{"type": topology.TypeVMsReady, "status": "False", "reason": "Replacing", "message": "1 of 3 VMs"})
 					}
 					u.Object["status"] = map[string]any{"conditions": all}

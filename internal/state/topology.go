@@ -64,16 +64,26 @@ func ForTopology(message string) string {
 	})
 }
 
+// Composed returns the message of the SpecObserved and ClaimObserved conditions.
+func Composed(generation int64) string { return fmt.Sprint("Generation ", generation) }
+
+// IsUncomposed reports whether the function last ran with another spec than that of the given generation. Synced cannot show this:
+// Crossplane gives it the generation that the topology has after the function has run, and does not wait for the composite of a claim.
+func IsUncomposed(kind string, generation int64, status *xpv2.ConditionedStatus) bool {
+	observed := status.GetCondition(topology.TypeSpecObserved)
+	if kind == topology.KindClaim {
+		observed = status.GetCondition(topology.TypeClaimObserved)
+	}
+	return observed.Status != corev1.ConditionUnknown && observed.Message != Composed(generation)
+}
+
 // OfUnsynced returns the findings that the composition function cannot publish, because it has not run or its result was not applied.
 func OfUnsynced(kind, name string, generation int64, status *xpv2.ConditionedStatus, now time.Time) []Finding {
 	r := newReporter(kind, name, status)
-	observed := status.GetCondition(topology.TypeClaimObserved)
-	isBehindClaim := kind == topology.KindClaim && observed.Status != corev1.ConditionUnknown &&
-		observed.Message != fmt.Sprint("Generation ", generation)
 	switch stale := r.unreconciled(generation); {
 	case !stale.IsSettled():
 		return []Finding{stale}
-	case isBehindClaim:
+	case IsUncomposed(kind, generation, status):
 		return []Finding{NotReconciled(r.object)}
 	case status.GetCondition(topology.TypeValid).Status == corev1.ConditionFalse:
 		return []Finding{r.of(topology.TypeValid)}

@@ -1,13 +1,12 @@
 package topology
 
 import (
-	"fmt"
-
 	fnv1 "github.com/crossplane/function-sdk-go/proto/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/state"
 )
 
 // requiredClaim names the requirement for the claim of the topology.
@@ -37,6 +36,12 @@ func claimObserved(req *fnv1.RunFunctionRequest) *fnv1.Condition {
 		return falseCondition(topology.TypeClaimObserved, topology.ReasonSpecDiffers,
 			"The composite does not have the spec of the claim yet. If this lasts, undo any direct edit of the composite")
 	}
-	return trueCondition(topology.TypeClaimObserved, topology.ReasonSpecMatches,
-		fmt.Sprintf("Generation %d", claim.Metadata.Generation))
+	return trueCondition(topology.TypeClaimObserved, topology.ReasonSpecMatches, state.Composed(claim.Metadata.Generation))
+}
+
+// specObserved returns the SpecObserved condition. It is not copied to a claim, which has another generation.
+func specObserved(o Owner) *fnv1.Condition {
+	c := trueCondition(topology.TypeSpecObserved, topology.ReasonSpecMatches, state.Composed(o.Generation))
+	c.Target = fnv1.Target_TARGET_COMPOSITE.Enum()
+	return c
 }

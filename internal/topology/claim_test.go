@@ -48,3 +48,39 @@ func TestClaimObservedNamesOnlyTheComposedGeneration(t *testing.T) {
 		}
 	}
 }
+
+// TestEditDuringAPass follows Crossplane, which gives its conditions the generation of an edit that arrives while the function runs.
+func TestEditDuringAPass(t *testing.T) {
+	c := newCore(t)
+	c.setClass()
+	if err := c.declare("classes 1 1", false); err != nil {
+		t.Fatal(err)
+	}
+	c.converge()
+	isUpToDate := func() bool {
+		var is bool
+		for _, condition := range c.run(c.request()).GetConditions() {
+			switch condition.GetType() {
+			case topology.TypeMachinesUpToDate:
+				is = condition.GetReason() == topology.ReasonAllUpToDate
+			case topology.TypeSpecObserved:
+				c.xr.Object["status"] = map[string]any{"conditions": []any{
+					map[string]any{"type": "Synced", "status": "True", "observedGeneration": c.xr.GetGeneration()},
+					map[string]any{"type": condition.GetType(), "status": "True", "message": condition.GetMessage()},
+				}}
+			}
+		}
+		return is
+	}
+	if !isUpToDate() {
+		t.Fatal("the topology is not up to date before the edit")
+	}
+	c.xr.SetGeneration(c.xr.GetGeneration() + 1)
+	set(c.xr, "Synced", "True", "ReconcileSuccess", "")
+	if isUpToDate() {
+		t.Error("the machines count as up to date before the edit was composed")
+	}
+	if !isUpToDate() {
+		t.Error("the machines do not count as up to date after the edit was composed")
+	}
+}

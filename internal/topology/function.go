@@ -83,7 +83,7 @@ func compose(req *fnv1.RunFunctionRequest, rsp *fnv1.RunFunctionResponse, now ti
 	}
 	rsp.Desired = mergeDesired(in, req.GetDesired(), objects, status)
 	rsp.Requirements = requirements(in, plan)
-	rsp.Conditions = append(rsp.GetConditions(), conditions...)
+	rsp.Conditions = append(append(rsp.GetConditions(), conditions...), specObserved(in.Owner))
 	if claim != nil {
 		rsp.Conditions = append(rsp.Conditions, claim)
 	}

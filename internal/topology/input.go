@@ -73,6 +73,7 @@ type Input struct {
 // An Owner holds the metadata of the topology.
 type Owner struct {
 	APIVersion, Kind, Name, UID string
+	Generation                  int64
 	// Claim names the claim that the topology belongs to. It is empty for a namespaced topology.
 	Claim string
 	// ClaimAPIVersion and ClaimKind identify the type of that claim.

@@ -20,6 +20,7 @@ import (
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/planner"
+	"github.com/maesh/provider-ichor/internal/state"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
@@ -135,12 +136,14 @@ func ownerOf(x *xr) (Owner, error) {
 		Kind:        x.Kind,
 		Name:        x.Metadata.Name,
 		UID:         string(x.Metadata.UID),
+		Generation:  x.Metadata.Generation,
 		Namespace:   x.Metadata.Namespace,
 		AllowDelete: x.Metadata.Annotations[v1alpha1.AnnotationAllowDelete] == "true",
 		Abandoned:   strings.Fields(strings.ReplaceAll(x.Metadata.Annotations[topology.AnnotationDeleteVMs], ",", " ")),
 	}
 	if c := x.Status.GetCondition(xpv2.TypeSynced); c.ObservedGeneration != 0 {
-		o.Unsynced = c.Status != corev1.ConditionTrue || c.ObservedGeneration < x.Metadata.Generation
+		o.Unsynced = c.Status != corev1.ConditionTrue || c.ObservedGeneration < o.Generation ||
+			state.IsUncomposed(o.Kind, o.Generation, &x.Status.ConditionedStatus)
 	}
 	if ref := x.Spec.ClaimRef; ref != nil {
 		o.Claim, o.ClaimAPIVersion, o.ClaimKind, o.Namespace = ref.Name, ref.APIVersion, ref.Kind, ref.Namespace

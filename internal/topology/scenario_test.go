@@ -164,7 +164,7 @@ func passes(c *core, times int, said map[string]string) string {
 			if cond.GetMessage() != "" {
 				says += ": " + cond.GetMessage()
 			}
-			if said[cond.GetType()] != says {
+			if said[cond.GetType()] != says && cond.GetType() != topology.TypeSpecObserved { // That one changes with every edit.
 				fmt.Fprintln(&b, "  "+says)
 				said[cond.GetType()] = says
 			}

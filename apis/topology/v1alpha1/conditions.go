@@ -21,6 +21,9 @@ const (
 	TypeBackedUp = "BackedUp"
 	// TypeSelfManaged mirrors the condition of the composed TalosCluster, if that has one.
 	TypeSelfManaged = "SelfManaged"
+	// TypeSpecObserved names the generation that the other conditions describe, such as "Generation 3". Health checks compare it with the
+	// generation of the topology, because Synced also counts an edit that arrived during the last reconcile. A claim has ClaimObserved instead.
+	TypeSpecObserved = "SpecObserved"
 	// TypeClaimObserved reports whether the other conditions describe the spec of the claim. Only a claim and its composite have this
 	// condition. Health checks compare its message, such as "Generation 3", with the generation of the claim.
 	TypeClaimObserved = "ClaimObserved"
@@ -38,9 +41,9 @@ const (
 	ReasonInvalid = "Invalid"
 )
 
-// ClaimObserved reasons (topology).
+// ClaimObserved reasons (topology). SpecObserved always has the reason SpecMatches.
 const (
-	// ReasonSpecMatches means that the composite has the spec of the claim generation in the message.
+	// ReasonSpecMatches means that the function has composed the spec of the generation in the message.
 	ReasonSpecMatches = "SpecMatches"
 	// ReasonSpecDiffers means that the composite and the claim have different specs. This is normal for a few seconds after a change.
 	ReasonSpecDiffers = "SpecDiffers"

@@ -133,6 +133,12 @@ func stateSamples() map[string]sample {
 		} {
 			all[kind+name] = s
 		}
+		if kind == topology.KindTopology || kind == topology.KindLegacyTopology {
+			all[kind+"Composed"] = sample{kind, with(done, yes("SpecObserved", "SpecMatches", "Generation 1")), healthy, "Healthy", current}
+			all[kind+"EditedInAPass"] = sample{
+				kind, with(done, yes("SpecObserved", "SpecMatches", "Generation 0")), progressing, notReconciled, inProgress,
+			}
+		}
 	}
 	return all
 }

@@ -66,6 +66,11 @@ status:
     status: "False"
     type: DeletionProtected
   - lastTransitionTime: "2024-01-01T00:00:00Z"
+    message: Generation 0
+    reason: SpecMatches
+    status: "True"
+    type: SpecObserved
+  - lastTransitionTime: "2024-01-01T00:00:00Z"
     reason: ReconcileSuccess
     status: "True"
     type: Synced
