@@ -124,6 +124,8 @@ linters:
       - {path: 'internal/talos/(machineconfig|pki)/', text: 'SA1019: .* is deprecated', linters: [staticcheck]}
       # The simulator serves deprecated RPCs for old clients, and its tests call them.
       - {path: 'internal/test/simulator/', text: 'SA1019: .* is deprecated', linters: [staticcheck]}
+      # Snapshots are also encrypted to a key from the PKI, which age cannot combine with post-quantum keys.
+      - {text: 'SA1019: filippo.io/age\..* X25519', linters: [staticcheck]}
       # A controller-gen marker cannot be wrapped.
       - {source: '\+kubebuilder', linters: [lll]}
       - {path: '_test\.go$', linters: [lll, forbidigo, gocyclo, unparam, noctx, errcheck, contextcheck, revive]}

@@ -95,13 +95,13 @@ type SnapshotEncryption struct {
 	Disabled bool `json:"disabled,omitempty"`
 
 	// Recipients lists age public keys, which start with age1. Each private key can decrypt a snapshot, in addition to the PKI of the
-	// cluster. Default: none.
+	// cluster. Create them with age-keygen -pq=false, because age cannot combine a post-quantum key with that of the PKI. Default: none.
 	// +optional
 	// +listType=set
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=16
-	// +kubebuilder:validation:items:MaxLength=128
-	// +kubebuilder:validation:items:XValidation:rule="self.matches('^age1[02-9ac-hj-np-z]{58}$')",message="must be an age public key, as printed by age-keygen"
+	// +kubebuilder:validation:items:MaxLength=2048
+	// +kubebuilder:validation:items:XValidation:rule="self.matches('^age1[02-9ac-hj-np-z]{58}$')",message="must be an age public key, as printed by age-keygen -pq=false"
 	Recipients []string `json:"recipients,omitempty"`
 
 	// IdentitySecretRef selects the Secret key that contains an age private key, in the format of age-keygen. It is only needed to

@@ -196,7 +196,7 @@ func (p *printer) etcd(e view.Etcd) string {
 		return cmp.Or(e.Says, "not observed yet")
 	}
 	var text strings.Builder
-	text.WriteString(fmt.Sprintf("%d of %s healthy, quorum %d", e.Healthy, pluralize(e.Voters, "voter"), e.Quorum))
+	fmt.Fprintf(&text, "%d of %s healthy, quorum %d", e.Healthy, pluralize(e.Voters, "voter"), e.Quorum)
 	if e.Leader != "" {
 		text.WriteString(", leader " + e.Leader)
 	}
@@ -204,11 +204,11 @@ func (p *printer) etcd(e view.Etcd) string {
 	for _, m := range e.Members {
 		size = max(size, m.DatabaseMiB)
 		for _, a := range m.Alarms {
-			text.WriteString(fmt.Sprintf(", alarm %s on %s", a, cmp.Or(m.Machine, m.ID)))
+			fmt.Fprintf(&text, ", alarm %s on %s", a, cmp.Or(m.Machine, m.ID))
 		}
 	}
 	if size > 0 {
-		text.WriteString(fmt.Sprintf(", database about %d MiB", size))
+		fmt.Fprintf(&text, ", database about %d MiB", size)
 	}
 	return text.String()
 }

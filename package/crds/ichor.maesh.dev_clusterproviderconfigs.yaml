@@ -290,12 +290,13 @@ spec:
                       recipients:
                         description: |-
                           Recipients lists age public keys, which start with age1. Each private key can decrypt a snapshot, in addition to the PKI of the
-                          cluster. Default: none.
+                          cluster. Create them with age-keygen -pq=false, because age cannot combine a post-quantum key with that of the PKI. Default: none.
                         items:
-                          maxLength: 128
+                          maxLength: 2048
                           type: string
                           x-kubernetes-validations:
                           - message: must be an age public key, as printed by age-keygen
+                              -pq=false
                             rule: self.matches('^age1[02-9ac-hj-np-z]{58}$')
                         maxItems: 16
                         minItems: 1
