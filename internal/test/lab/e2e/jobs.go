@@ -80,7 +80,6 @@ func (r jobRun) jobs() []job {
 			s.Removals = []string{"cp-2"}
 		})},
 		{name: "snapshot", run: func(ctx context.Context) error { return r.operate(ctx, v1alpha1.OperationSnapshot) }},
-		{name: "snapshot-cli", run: cli("operation", "run", string(v1alpha1.OperationSnapshot), "--wait")},
 		{name: "change", slots: r.slots(), run: patch("machine: {sysctls: {vm.swappiness: '17'}}")},
 		{name: "change-with-reboot", slots: r.slots(), awaitsPods: true, run: patch("machine: {env: {EXAMPLE: changed}}")},
 		{
@@ -91,6 +90,8 @@ func (r jobRun) jobs() []job {
 		},
 		{name: "kubernetes-upgrade", slots: r.slots(), run: edit(func(s *topology.TalosTopologySpec) { s.Versions.Kubernetes = nextKubernetes })},
 		{name: "restore", run: func(ctx context.Context) error { return r.operate(ctx, v1alpha1.OperationRestore) }},
+		// A cluster refuses a second restore of the same snapshot.
+		{name: "snapshot-cli", run: cli("operation", "run", string(v1alpha1.OperationSnapshot), "--wait")},
 		{name: "restore-cli", run: func(ctx context.Context) error {
 			snapshot, err := r.lastSnapshot(ctx)
 			if err != nil {
