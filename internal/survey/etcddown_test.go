@@ -1,6 +1,7 @@
 package survey
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -154,4 +155,36 @@ func TestNodesAreNotAwaitedWithoutEtcd(t *testing.T) {
 			}
 		})
 	}
+}
+
+// leaderless is a machine whose etcd member has lost its quorum.
+type leaderless struct{ Machine }
+
+func (leaderless) EtcdService(context.Context) (talos.Service, error) {
+	return talos.Service{State: "Running"}, nil
+}
+
+func (leaderless) EtcdStatus(context.Context) (talos.EtcdStatus, error) {
+	return talos.EtcdStatus{Member: 1}, nil
+}
+
+func (leaderless) EtcdMembers(context.Context) ([]talos.Member, error) {
+	return nil, failed(talos.NotReady)
+}
+
+func (leaderless) EtcdAlarms(ctx context.Context) ([]talos.Alarm, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestAlarmsAreNotAwaitedWithoutLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		var s machineResponse
+		observeEtcd(ctx, leaderless{}, &s, &facts.Live{}, facts.Survey)
+		if ctx.Err() != nil || s.alarms.IsKnown() {
+			t.Errorf("got the alarms %v, and the context error %v", s.alarms, ctx.Err())
+		}
+	})
 }

@@ -160,10 +160,25 @@ func observeEtcd(ctx context.Context, talosAPI Machine, s *machineResponse, live
 	}
 	brief := service.Unhealthy && source != facts.Survey
 	var g sync.WaitGroup
-	g.Go(func() { s.status = known(askEtcd(ctx, brief, talosAPI.EtcdStatus)) })
+	// Reading the alarms is a Raft proposal, which a member without a leader holds until the deadline. That would delay each step of a restore.
+	withLeader, lacksLeader := context.WithCancel(ctx)
+	defer lacksLeader()
+	g.Go(func() {
+		if s.status = known(askEtcd(ctx, brief, talosAPI.EtcdStatus)); isLeaderless(s.status) {
+			lacksLeader()
+		}
+	})
 	g.Go(func() { s.members = known(askEtcd(ctx, brief, talosAPI.EtcdMembers)) })
-	g.Go(func() { s.alarms = known(askEtcd(ctx, brief, talosAPI.EtcdAlarms)) })
+	g.Go(func() { s.alarms = known(askEtcd(withLeader, brief, talosAPI.EtcdAlarms)) })
 	g.Wait()
+	if !s.alarms.IsKnown() && isLeaderless(s.status) {
+		s.alarms = facts.Unknown[[]talos.Alarm]("its etcd member has no leader")
+	}
+}
+
+func isLeaderless(status facts.Known[talos.EtcdStatus]) bool {
+	s, ok := status.Get()
+	return ok && s.Leader == 0
 }
 
 // unhealthyEtcdWait is how long a query for the status waits for a member that fails its health check. Decisions use the full timeout.
