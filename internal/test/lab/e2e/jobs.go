@@ -156,9 +156,9 @@ func (r jobRun) prepare(ctx context.Context, store *s3.Service) (err error) {
 		return err
 	}
 	return r.kubectlAll(ctx,
-		"create secret generic store --from-literal=accesskey="+s3.AccessKey+" --from-literal=secretkey="+s3.SecretKey,
+		"create secret generic store -n crossplane-system --from-literal=accesskey="+s3.AccessKey+" --from-literal=secretkey="+s3.SecretKey,
 		`patch clusterproviderconfigs.ichor.maesh.dev default --type=merge -p {"spec":{"snapshots":{"s3":{"endpoint":"`+store.Endpoint+
-			`","bucket":"snapshots","secretRef":{"namespace":"default","name":"store"}}}}}`)
+			`","bucket":"snapshots","secretRef":{"namespace":"crossplane-system","name":"store"}}}}}`)
 }
 
 // measure runs a job on a healthy cluster, and samples the simulated machines meanwhile.
