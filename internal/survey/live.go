@@ -160,7 +160,7 @@ func observeEtcd(ctx context.Context, talosAPI Machine, s *machineResponse, live
 	}
 	brief := service.Unhealthy && source != facts.Survey
 	var g sync.WaitGroup
-	// Reading the alarms is a Raft proposal, which a member without a leader holds until the deadline. That would delay each step of a restore.
+	// Reading the alarms is a Raft proposal, which a member without a leader holds until the deadline. That would delay a restore.
 	withLeader, lacksLeader := context.WithCancel(ctx)
 	defer lacksLeader()
 	g.Go(func() {

@@ -22,7 +22,7 @@ const (
 	// TypeSelfManaged mirrors the condition of the composed TalosCluster, if that has one.
 	TypeSelfManaged = "SelfManaged"
 	// TypeSpecObserved names the generation that the other conditions describe, such as "Generation 3". Health checks compare it with the
-	// generation of the topology, because Synced also counts an edit that arrived during the last reconcile. A claim has ClaimObserved instead.
+	// generation of the topology, because Synced also counts an edit that arrived during the last reconcile. A claim has ClaimObserved.
 	TypeSpecObserved = "SpecObserved"
 	// TypeClaimObserved reports whether the other conditions describe the spec of the claim. Only a claim and its composite have this
 	// condition. Health checks compare its message, such as "Generation 3", with the generation of the claim.
