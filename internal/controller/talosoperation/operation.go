@@ -59,6 +59,8 @@ type reconcileState struct {
 	// machines holds the target TalosMachines by ID.
 	machines map[facts.MachineID]*v1alpha1.TalosMachine
 	request  operation.Operation
+	// source is the origin of the facts that the reconcile uses.
+	source facts.Source
 	// steps describes the planned steps to users.
 	steps []string
 	// copyRuns is true if etcd data was being copied when the snapshot store was listed.
@@ -114,7 +116,7 @@ func lastProgress(op *v1alpha1.TalosOperation) time.Time {
 	return slices.MaxFunc(all, time.Time.Compare)
 }
 
-// runNextStep runs the next step for the kind of the operation.
+// runNextStep reads the cluster and runs the next step.
 func (p *reconcileState) runNextStep(ctx context.Context) (reconcile.Result, error) {
 	key := clusterOf(p.op)
 	err := p.reader.Get(ctx, key, p.cluster)
@@ -132,6 +134,18 @@ func (p *reconcileState) runNextStep(ctx context.Context) (reconcile.Result, err
 		return reconcile.Result{}, fmt.Errorf("cannot survey the cluster: %w", err)
 	}
 	f.Gone = f.Gone || isDeleted // The cached survey may predate the deletion.
+	if result, err := p.runWorkflow(ctx, f, facts.Cache); !errors.Is(err, errNeedsSurvey) {
+		return result, err
+	}
+	if f, err = p.survey.Cluster(ctx, key, ""); err != nil {
+		return reconcile.Result{}, fmt.Errorf("cannot survey the cluster: %w", err)
+	}
+	return p.runWorkflow(ctx, f, facts.Survey)
+}
+
+// runWorkflow runs the next step for the kind of the operation.
+func (p *reconcileState) runWorkflow(ctx context.Context, f facts.Cluster, from facts.Source) (reconcile.Result, error) {
+	p.source = from
 	switch p.op.Spec.Kind {
 	case v1alpha1.OperationSnapshot:
 		p.steps = operation.Operation{Down: step.Snapshot}.Steps(f)

@@ -48,6 +48,17 @@ func TestRestore(t *testing.T) {
 	}
 }
 
+// TestRestoreDirectlyAfterTheOutage creates the operation while the cache still has a healthy etcd.
+func TestRestoreDirectlyAfterTheOutage(t *testing.T) {
+	w := newWorld(t, 3, toRestore("cp-2", "cp-3"))
+	_, err := w.cache.WithTarget(t.Context(), types.NamespacedName{Namespace: namespace, Name: clusterName}, "")
+	w.must(err)
+	w.loseQuorum()
+	if op := w.until("it is over", func(op *v1alpha1.TalosOperation) bool { return op.Status.FinishedAt != nil }); !w.is(v1alpha1.OperationSucceeded)(op) {
+		t.Errorf("it is %s: %s", op.Status.Phase, op.Status.Message)
+	}
+}
+
 // TestRestoreTakesTheLock from what broke the cluster, and waits there for ever. Another restore keeps it.
 func TestRestoreTakesTheLock(t *testing.T) {
 	for purpose, gets := range map[string]bool{"new configuration": true, string(v1alpha1.OperationRestore): false} {

@@ -19,6 +19,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/act"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
 	"github.com/maesh/provider-ichor/internal/decide/operation"
 	"github.com/maesh/provider-ichor/internal/decide/step"
@@ -184,8 +185,14 @@ func (p *reconcileState) reportIfBlocked(ctx context.Context, r *guard.Refusal) 
 	return true, nil
 }
 
-// reject ends an operation that can no longer start, and records the reason.
+var errNeedsSurvey = errors.New("cached facts cannot reject an operation")
+
+// reject ends an operation that can no longer start, and records the reason. That is final, so it returns errNeedsSurvey for cached facts,
+// which may predate the outage or the machine for which the operation was created.
 func (p *reconcileState) reject(ctx context.Context, r *guard.Refusal) error {
+	if p.source != facts.Survey {
+		return errNeedsSurvey
+	}
 	p.markPlanned(r)
 	p.record.Why = r.Error()
 	return p.end(ctx, v1alpha1.OperationRejected)
