@@ -103,6 +103,10 @@ func (u *releaseUpgrade) installPrevious(ctx context.Context) error {
 	if _, err := u.run(ctx, root, "", "tar", "-xf", archive); err != nil {
 		return err
 	}
+	// The function SDK needs this module, whose version in that release does not compile with Go 1.27.
+	if _, err := u.run(ctx, root, "", "go", "get", "github.com/go-json-experiment/json@v1.27.2"); err != nil {
+		return err
+	}
 	return u.installFrom(ctx, root, previousVersion, installHeading)
 }
 

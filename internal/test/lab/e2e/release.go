@@ -31,9 +31,6 @@ func (e *E2E) buildRelease(ctx context.Context, root, version string) error {
 		{"-s", "release", dir, "VERSION=" + version, "REGISTRY=" + e.registry(), "PLATFORMS=" + runtime.GOOS + "/" + runtime.GOARCH},
 		{"-s", "release-push", dir},
 	} {
-		if version == previousVersion { // It has a dependency that does not compile with the JSON packages of Go 1.27.
-			args = append(args, "GOEXPERIMENT=nojsonv2")
-		}
 		if _, err := e.run(ctx, root, "", "make", args...); err != nil {
 			return err
 		}
