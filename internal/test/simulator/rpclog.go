@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 )
 
-// rpcLogLimit bounds the memory of a long run; the oldest calls go first.
+// rpcLogLimit bounds the memory of a long run; the oldest reads go first. Mutating calls are kept.
 const rpcLogLimit = 200_000
 
 // An RPC is one call that reached a machine's API, whether it was allowed or not. A forwarded call shows twice: at the
@@ -122,7 +122,8 @@ func (l *RPCLog) begin(r RPC) *RPC {
 	l.seq++
 	r.Seq = l.seq
 	if len(l.rpcs) >= rpcLogLimit {
-		l.rpcs = slices.Delete(l.rpcs, 0, rpcLogLimit/10)
+		oldest := r.Seq - rpcLogLimit*9/10
+		l.rpcs = slices.DeleteFunc(l.rpcs, func(r *RPC) bool { return r.Seq < oldest && !r.Mutating })
 	}
 	rec := &r
 	l.rpcs = append(l.rpcs, rec)
