@@ -133,11 +133,17 @@ func (p *reconcileState) runNextStep(ctx context.Context) (reconcile.Result, err
 	if err != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot survey the cluster: %w", err)
 	}
-	f.Gone = f.Gone || isDeleted // The cached survey may predate the deletion.
-	if result, err := p.runWorkflow(ctx, f, facts.Cache); !errors.Is(err, errNeedsSurvey) {
-		return result, err
+	if !f.Gone || isDeleted { // The cached facts may predate the creation or the deletion of the cluster.
+		f.Gone = isDeleted
+		if result, err := p.runWorkflow(ctx, f, facts.Cache); !errors.Is(err, errNeedsSurvey) {
+			return result, err
+		}
 	}
-	if f, err = p.survey.Cluster(ctx, key, ""); err != nil {
+	var target facts.MachineID // Without one, the survey would query every worker.
+	if i := slices.IndexFunc(f.Machines, facts.Machine.IsApprovedControlPlane); i >= 0 {
+		target = f.Machines[i].ID
+	}
+	if f, err = p.survey.Cluster(ctx, key, target); err != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot survey the cluster: %w", err)
 	}
 	return p.runWorkflow(ctx, f, facts.Survey)

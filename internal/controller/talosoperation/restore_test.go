@@ -54,7 +54,36 @@ func TestRestoreDirectlyAfterTheOutage(t *testing.T) {
 	_, err := w.cache.WithTarget(t.Context(), types.NamespacedName{Namespace: namespace, Name: clusterName}, "")
 	w.must(err)
 	w.loseQuorum()
-	if op := w.until("it is over", func(op *v1alpha1.TalosOperation) bool { return op.Status.FinishedAt != nil }); !w.is(v1alpha1.OperationSucceeded)(op) {
+	if op := w.until(
+		"it is over",
+		func(op *v1alpha1.TalosOperation) bool { return op.Status.FinishedAt != nil },
+	); !w.is(
+		v1alpha1.OperationSucceeded,
+	)(
+		op,
+	) {
+		t.Errorf("it is %s: %s", op.Status.Phase, op.Status.Message)
+	}
+}
+
+// TestCachedAbsenceCancelsNothing creates the cluster after the cache has found it missing.
+func TestCachedAbsenceCancelsNothing(t *testing.T) {
+	w := newWorld(t, 3, toRestore("cp-2", "cp-3"))
+	w.loseQuorum()
+	c := w.cluster()
+	w.must(w.mgmt.Delete(t.Context(), c))
+	_, err := w.cache.WithTarget(t.Context(), types.NamespacedName{Namespace: namespace, Name: clusterName}, "")
+	w.must(err)
+	c.SetResourceVersion("")
+	w.must(w.mgmt.Create(t.Context(), c))
+	if op := w.until(
+		"it is over",
+		func(op *v1alpha1.TalosOperation) bool { return op.Status.FinishedAt != nil },
+	); !w.is(
+		v1alpha1.OperationSucceeded,
+	)(
+		op,
+	) {
 		t.Errorf("it is %s: %s", op.Status.Phase, op.Status.Message)
 	}
 }
