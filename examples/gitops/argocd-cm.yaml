@@ -31,7 +31,8 @@ data:
     -- Synced can have the latest generation while the state of a topology or claim still describes the previous spec.
     local composed = obj.kind == "TalosTopologyClaim" and (conditions.ClaimObserved or {}) or conditions.SpecObserved
     if synced == nil or (synced.observedGeneration or obj.metadata.generation) ~= obj.metadata.generation or
-        (composed and composed.status ~= "Unknown" and composed.message ~= "Generation " .. tostring(obj.metadata.generation)) then
+        (composed and composed.status ~= "Unknown" and synced.status ~= "False" and
+          composed.message ~= "Generation " .. tostring(obj.metadata.generation)) then
       return { status = "Progressing", message = "The latest change has not been reconciled yet" }
     end
     if valid ~= nil and valid.status == "False" then
@@ -40,6 +41,10 @@ data:
     -- Crossplane may not have published the state of a topology that it cannot sync.
     if obj.kind ~= "TalosCluster" and synced.status == "False" then
       return health("Degraded", synced)
+    end
+    -- A claim stays synced while its composite cannot be composed.
+    if composed and composed.status == "Unknown" then
+      return health("Degraded", composed)
     end
     local pause, wait, cni
     for _, p in ipairs(status.problems or {}) do

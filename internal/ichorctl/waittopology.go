@@ -63,7 +63,7 @@ func describePending(u *unstructured.Unstructured, needsAllMachines bool) (strin
 	vms := t.Status.GetCondition(topology.TypeVMsReady) // Only a topology that uses a class has this condition.
 	switch {
 	case synced.Status != corev1.ConditionTrue || (synced.ObservedGeneration != 0 && synced.ObservedGeneration < u.GetGeneration()),
-		state.IsUncomposed(u.GetKind(), u.GetGeneration(), &t.Status):
+		state.IsUncomposed(u.GetKind(), u.GetGeneration(), &t.Status), state.HasFailedComposite(&t.Status):
 		return fmt.Sprintf("Crossplane has not applied the latest spec of %s %s yet. %s", u.GetKind(), u.GetName(), synced.Message), nil
 	case needsAllMachines && upToDate.Status != corev1.ConditionTrue:
 		return fmt.Sprintf("%s: %s", upToDate.Reason, upToDate.Message), nil

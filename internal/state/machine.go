@@ -85,6 +85,9 @@ func (m machine) approval() Finding {
 func (m machine) member() Finding {
 	change := m.change()
 	if down := m.unlessTrue(v1alpha1.TypeReachable); !down.IsSettled() {
+		if own := m.of(v1alpha1.TypeConfigApplied); change.Reason == reasons.ConfigUnknown { // It has returned during the last reconcile.
+			change = change.because(own.Reason)
+		}
 		return m.unreachable(down, change)
 	}
 	if change.Class == reasons.Advancing {

@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
@@ -44,6 +46,8 @@ func (c *Cluster) set(m *v1alpha1.TalosMachine, status *xpv2.ConditionedStatus, 
 		m.Spec.ForProvider.OutOfService = true
 	case "node":
 		m.Status.AtProvider.Addresses = []string{"192.0.2.1"}
+	case "waitsFor":
+		m.Status.AtProvider.Config.WaitsFor = value
 	case "edited":
 		m.Generation = 2
 	case "budget":
@@ -84,12 +88,13 @@ func TestSummarize(t *testing.T) {
 		after time.Duration
 		later string
 	}{
-		"Idle":          {"w-1 Ready+=Available", "Healthy", time.Hour, "Healthy"},
-		"Edited":        {"w-1 Synced+=ReconcileSuccess edited", "Changing Reconciling the latest spec", 0, ""},
-		"PowerLoss":     {"w-1" + off + " ConfigApplied=LastKnown", "Degraded, Unreachable", 0, ""},
-		"PlannedReboot": {"w-1" + rebooting, "Changing Updating w-1", rebootLimit, "Degraded, Unreachable"},
-		"Operation":     {"w-1 operated" + off, "Changing Running operation reboot", rebootLimit, "Degraded Running operation reboot, Unreachable"},
-		"VoterReboots":  {degraded + "cp-1" + rebooting, "Changing Updating cp-1", 5 * time.Minute, "Changing Updating cp-1"},
+		"Idle":           {"w-1 Ready+=Available", "Healthy", time.Hour, "Healthy"},
+		"Edited":         {"w-1 Synced+=ReconcileSuccess edited", "Changing Reconciling the latest spec", 0, ""},
+		"PowerLoss":      {"w-1" + off + " ConfigApplied=LastKnown", "Degraded, Unreachable", 0, ""},
+		"PlannedReboot":  {"w-1" + rebooting, "Changing Updating w-1", rebootLimit, "Degraded, Unreachable"},
+		"ReturnsInAPass": {"w-1 waitsFor=ConfigUnknown" + rebooting, "Changing Updating w-1", rebootLimit, "Degraded, Unreachable"},
+		"Operation":      {"w-1 operated" + off, "Changing Running operation reboot", rebootLimit, "Degraded Running operation reboot, Unreachable"},
+		"VoterReboots":   {degraded + "cp-1" + rebooting, "Changing Updating cp-1", 5 * time.Minute, "Changing Updating cp-1"},
 		"OtherVoterFails": {
 			degraded + "cp-2" + rebooting, "Changing Updating cp-2, Degraded", unstablePatience, "Degraded Updating cp-2, Degraded",
 		},
@@ -144,6 +149,18 @@ func TestForTopology(t *testing.T) {
 	} {
 		if got := ForTopology(message); got != want {
 			t.Errorf("ForTopology(%q) = %q, want %q", message, got, want)
+		}
+	}
+}
+
+func TestFailedCompositionBlocks(t *testing.T) {
+	synced, failed := xpv2.ReconcileSuccess(), xpv2.ReconcileError(fmt.Errorf("no Composition"))
+	earlier := xpv2.Condition{Type: topology.TypeSpecObserved, Status: corev1.ConditionTrue, Message: Composed(1)}
+	fatal := xpv2.Condition{Type: topology.TypeClaimObserved, Status: corev1.ConditionUnknown, Reason: "FatalError"}
+	for kind, all := range map[string][]xpv2.Condition{topology.KindTopology: {failed, earlier}, topology.KindClaim: {synced, fatal}} {
+		got := OfUnsynced(kind, "prod", 2, xpv2.NewConditionedStatus(all...), time.Now().Add(delayedPatience))
+		if len(got) != 1 || got[0].Class != reasons.Blocked || got[0].Message == "" {
+			t.Errorf("%s: got %+v, want one Blocked finding with a message", kind, got)
 		}
 	}
 }

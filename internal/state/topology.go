@@ -69,12 +69,19 @@ func Composed(generation int64) string { return fmt.Sprint("Generation ", genera
 
 // IsUncomposed reports whether the function last ran with another spec than that of the given generation. Synced cannot show this:
 // Crossplane gives it the generation that the topology has after the function has run, and does not wait for the composite of a claim.
+// After a failed reconcile, the result is false, so that the error is reported.
 func IsUncomposed(kind string, generation int64, status *xpv2.ConditionedStatus) bool {
 	observed := status.GetCondition(topology.TypeSpecObserved)
 	if kind == topology.KindClaim {
 		observed = status.GetCondition(topology.TypeClaimObserved)
 	}
-	return observed.Status != corev1.ConditionUnknown && observed.Message != Composed(generation)
+	return observed.Status != corev1.ConditionUnknown && observed.Message != Composed(generation) &&
+		status.GetCondition(xpv2.TypeSynced).Status != corev1.ConditionFalse
+}
+
+// HasFailedComposite reports whether Crossplane could not compose the composite of a claim. The claim itself stays synced.
+func HasFailedComposite(status *xpv2.ConditionedStatus) bool {
+	return status.GetCondition(topology.TypeClaimObserved).Reason == "FatalError"
 }
 
 // OfUnsynced returns the findings that the composition function cannot publish, because it has not run or its result was not applied.
@@ -88,7 +95,12 @@ func OfUnsynced(kind, name string, generation int64, status *xpv2.ConditionedSta
 	case status.GetCondition(topology.TypeValid).Status == corev1.ConditionFalse:
 		return []Finding{r.of(topology.TypeValid)}
 	}
-	if f := r.unlessTrue(xpv2.TypeSynced); !f.IsSettled() {
+	f := r.unlessTrue(xpv2.TypeSynced)
+	if f.IsSettled() && HasFailedComposite(status) {
+		f = r.of(topology.TypeClaimObserved)
+		f.Message = "Crossplane cannot compose the claim. Ask an administrator to fix the error in the Synced condition of its XTalosTopology"
+	}
+	if !f.IsSettled() {
 		if f.Class = reasons.Waiting; now.Sub(f.Since) >= delayedPatience {
 			f.Class = reasons.Blocked
 		}

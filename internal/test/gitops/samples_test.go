@@ -135,6 +135,10 @@ func stateSamples() map[string]sample {
 		}
 		if kind == topology.KindTopology || kind == topology.KindLegacyTopology {
 			all[kind+"Composed"] = sample{kind, with(done, yes("SpecObserved", "SpecMatches", "Generation 1")), healthy, "Healthy", current}
+			all[kind+"NoComposition"] = sample{
+				kind, with(done, yes("SpecObserved", "SpecMatches", "Generation 0"), no("Synced", "ReconcileError", "none")),
+				degraded, "ReconcileError: none", inProgress,
+			}
 			all[kind+"EditedInAPass"] = sample{
 				kind, with(done, yes("SpecObserved", "SpecMatches", "Generation 0")), progressing, notReconciled, inProgress,
 			}
@@ -151,11 +155,12 @@ func claimSamples() map[string]sample {
 	}
 	earlier, invalid := yes("ClaimObserved", "SpecMatches", "Generation 0"), no("Valid", "Invalid", "no count")
 	return map[string]sample{
-		"ClaimUnobserved": {kind, with(), progressing, notReconciled, inProgress},
-		"ClaimOnlySynced": {kind, with(earlier), progressing, notReconciled, inProgress},
-		"ClaimCorrected":  {kind, with(earlier, invalid), progressing, notReconciled, inProgress},
-		"ClaimDiffers":    {kind, with(no("ClaimObserved", "SpecDiffers", "not yet")), progressing, notReconciled, inProgress},
-		"ClaimUnreadable": {kind, with(condition("ClaimObserved", "Unknown", "FatalError", ""), invalid), degraded, "Invalid: no count", failed},
+		"ClaimUnobserved":  {kind, with(), progressing, notReconciled, inProgress},
+		"ClaimOnlySynced":  {kind, with(earlier), progressing, notReconciled, inProgress},
+		"ClaimCorrected":   {kind, with(earlier, invalid), progressing, notReconciled, inProgress},
+		"ClaimDiffers":     {kind, with(no("ClaimObserved", "SpecDiffers", "not yet")), progressing, notReconciled, inProgress},
+		"ClaimNotComposed": {kind, with(condition("ClaimObserved", "Unknown", "FatalError", "down")), degraded, "FatalError: down", inProgress},
+		"ClaimUnreadable":  {kind, with(condition("ClaimObserved", "Unknown", "FatalError", ""), invalid), degraded, "Invalid: no count", failed},
 	}
 }
 
