@@ -81,7 +81,8 @@ func IsUncomposed(kind string, generation int64, status *xpv2.ConditionedStatus)
 
 // HasFailedComposite reports whether Crossplane could not compose the composite of a claim. The claim itself stays synced.
 func HasFailedComposite(status *xpv2.ConditionedStatus) bool {
-	return status.GetCondition(topology.TypeClaimObserved).Reason == "FatalError"
+	c := status.GetCondition(topology.TypeClaimObserved)
+	return c.Status == corev1.ConditionUnknown && c.Reason != ""
 }
 
 // OfUnsynced returns the findings that the composition function cannot publish, because it has not run or its result was not applied.
