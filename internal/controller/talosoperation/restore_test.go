@@ -48,43 +48,30 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// TestRestoreDirectlyAfterTheOutage creates the operation while the cache still has a healthy etcd.
-func TestRestoreDirectlyAfterTheOutage(t *testing.T) {
-	w := newWorld(t, 3, toRestore("cp-2", "cp-3"))
-	_, err := w.cache.WithTarget(t.Context(), types.NamespacedName{Namespace: namespace, Name: clusterName}, "")
-	w.must(err)
-	w.loseQuorum()
-	if op := w.until(
-		"it is over",
-		func(op *v1alpha1.TalosOperation) bool { return op.Status.FinishedAt != nil },
-	); !w.is(
-		v1alpha1.OperationSucceeded,
-	)(
-		op,
-	) {
-		t.Errorf("it is %s: %s", op.Status.Phase, op.Status.Message)
-	}
-}
-
-// TestCachedAbsenceCancelsNothing creates the cluster after the cache has found it missing.
-func TestCachedAbsenceCancelsNothing(t *testing.T) {
-	w := newWorld(t, 3, toRestore("cp-2", "cp-3"))
-	w.loseQuorum()
-	c := w.cluster()
-	w.must(w.mgmt.Delete(t.Context(), c))
-	_, err := w.cache.WithTarget(t.Context(), types.NamespacedName{Namespace: namespace, Name: clusterName}, "")
-	w.must(err)
-	c.SetResourceVersion("")
-	w.must(w.mgmt.Create(t.Context(), c))
-	if op := w.until(
-		"it is over",
-		func(op *v1alpha1.TalosOperation) bool { return op.Status.FinishedAt != nil },
-	); !w.is(
-		v1alpha1.OperationSucceeded,
-	)(
-		op,
-	) {
-		t.Errorf("it is %s: %s", op.Status.Phase, op.Status.Message)
+// TestStaleCacheEndsNoRestore creates the operation while the cache has facts that would reject or cancel it.
+func TestStaleCacheEndsNoRestore(t *testing.T) {
+	for name, prepare := range map[string]func(w *world, fillCache func()){
+		"HealthyEtcd": func(_ *world, fillCache func()) { fillCache() },
+		"NoCluster": func(w *world, fillCache func()) {
+			c := w.cluster()
+			w.must(w.mgmt.Delete(t.Context(), c))
+			fillCache()
+			c.SetResourceVersion("")
+			w.must(w.mgmt.Create(t.Context(), c))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, 3, toRestore("cp-2", "cp-3"))
+			prepare(w, func() {
+				_, err := w.cache.WithTarget(t.Context(), types.NamespacedName{Namespace: namespace, Name: clusterName}, "")
+				w.must(err)
+			})
+			w.loseQuorum()
+			op := w.until("it is over", func(op *v1alpha1.TalosOperation) bool { return op.Status.FinishedAt != nil })
+			if op.Status.Phase != v1alpha1.OperationSucceeded {
+				t.Errorf("it is %s: %s", op.Status.Phase, op.Status.Message)
+			}
+		})
 	}
 }
 
