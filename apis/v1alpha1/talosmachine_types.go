@@ -7,6 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 )
 
 // MachineRole is the role of a machine in its cluster.
@@ -340,6 +341,11 @@ func (m *TalosMachine) ClusterName() string {
 		return ""
 	}
 	return m.Spec.ForProvider.ClusterRef.Name
+}
+
+// ClusterKey returns the namespace and the name of the cluster of the machine.
+func (m *TalosMachine) ClusterKey() types.NamespacedName {
+	return types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}
 }
 
 // IsApprovedControlPlane reports whether the machine is an approved control plane node of the named cluster. Only approved machines can

@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -38,7 +37,7 @@ func (a *Actor) requestSnapshot(ctx context.Context, lock Lock, d step.Act, t Ta
 
 // AwaitSnapshot requests a snapshot before a machine is changed, and returns a *SnapshotPendingError. The request changes no machine.
 func (a *Actor) AwaitSnapshot(ctx context.Context, mg *v1alpha1.TalosMachine) error {
-	cluster := types.NamespacedName{Namespace: mg.GetNamespace(), Name: mg.ClusterName()}
+	cluster := mg.ClusterKey()
 	// All callers share one operation for as long as its snapshot counts as current.
 	op := v1alpha1.SnapshotOperation(cluster, a.clock.Now().Truncate(facts.MaxSnapshotAge))
 	if err := a.kube.Create(ctx, op); err != nil && !kerrors.IsAlreadyExists(err) {

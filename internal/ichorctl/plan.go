@@ -243,7 +243,7 @@ func (c *Call) newPlanRemoveCommand() *cobra.Command {
 			}
 			p := c.planRemoval(cmd.Context(), m)
 			c.addTopologyRefusal(cmd.Context(), &p, m)
-			p.Drain = c.previewDrains(cmd.Context(), types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}, m)
+			p.Drain = c.previewDrains(cmd.Context(), m.ClusterKey(), m)
 			return c.printPlan(output, p)
 		},
 	}
@@ -269,7 +269,7 @@ func (c *Call) planRemoval(ctx context.Context, m *v1alpha1.TalosMachine) Plan {
 	if m.LeftAlone() || m.GetCondition(v1alpha1.TypeRemovable).Reason == reasons.NothingToUndo {
 		return p
 	}
-	cluster := types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}
+	cluster := m.ClusterKey()
 	f, _, err := survey.FromStatus(ctx, c.kube, c.Clock, cluster)
 	if err != nil {
 		p.Unchecked = "Holds, rollout checks and local PersistentVolumes were not checked: " + formatError(err)

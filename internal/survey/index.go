@@ -44,9 +44,9 @@ func listMachines(ctx context.Context, r client.Reader, in ...client.ListOption)
 }
 
 func keysOf(m *v1alpha1.TalosMachine) []string {
-	keys := append(identify.Claim(m).Keys(), clusterKey(clusterOf(m)))
+	keys := append(identify.Claim(m).Keys(), clusterKey(m.ClusterKey()))
 	if m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
-		keys = append(keys, controlPlanesKey(clusterOf(m)))
+		keys = append(keys, controlPlanesKey(m.ClusterKey()))
 	}
 	return keys
 }
@@ -54,8 +54,4 @@ func keysOf(m *v1alpha1.TalosMachine) []string {
 func clusterKey(cluster types.NamespacedName) string { return "cluster " + cluster.String() }
 func controlPlanesKey(cluster types.NamespacedName) string {
 	return "control planes of " + cluster.String()
-}
-
-func clusterOf(m *v1alpha1.TalosMachine) types.NamespacedName {
-	return types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}
 }

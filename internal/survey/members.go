@@ -15,7 +15,7 @@ const maxSmallCluster, maxListed = 15, 250
 
 // membersOf returns the machines that belong to a cluster.
 func membersOf(cluster types.NamespacedName, machines []*v1alpha1.TalosMachine) []*v1alpha1.TalosMachine {
-	return slices.DeleteFunc(slices.Clone(machines), func(m *v1alpha1.TalosMachine) bool { return clusterOf(m) != cluster })
+	return slices.DeleteFunc(slices.Clone(machines), func(m *v1alpha1.TalosMachine) bool { return m.ClusterKey() != cluster })
 }
 
 // Machines returns the cached TalosMachines of a cluster, in any order. They are for status only, and must not be modified.

@@ -134,7 +134,7 @@ func (o *objects) add(members []*v1alpha1.TalosMachine, claimants ...*v1alpha1.T
 		o.machines, o.claims = append(o.machines, f), append(o.claims, identify.Claim(m))
 	}
 	for _, m := range claimants {
-		if clusterOf(m) != o.name {
+		if m.ClusterKey() != o.name {
 			o.claims = append(o.claims, identify.Claim(m))
 		}
 	}

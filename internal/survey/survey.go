@@ -290,7 +290,7 @@ func (s *Surveyor) MachineObject(ctx context.Context, m *v1alpha1.TalosMachine) 
 	if err := s.reader.Get(ctx, client.ObjectKeyFromObject(m), now); err != nil {
 		return facts.Cluster{}, fmt.Errorf("cannot get TalosMachine %q: %w", m.GetName(), err)
 	}
-	o, err := s.readCluster(ctx, s.reader, types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()})
+	o, err := s.readCluster(ctx, s.reader, m.ClusterKey())
 	if err != nil {
 		return facts.Cluster{}, err
 	}

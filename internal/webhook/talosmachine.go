@@ -94,7 +94,7 @@ func (v *machineValidator) ValidateDelete(ctx context.Context, m *v1alpha1.Talos
 		allowed := m.GetAnnotations()[v1alpha1.AnnotationAllowDelete] == "true"
 		return nil, refusalError(deleteguard.CheckDelete("TalosMachine", m.GetName(), allowed))
 	}
-	cluster := types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}
+	cluster := m.ClusterKey()
 	f, err := v.readDeleteFacts(ctx, cluster, m)
 	if err != nil {
 		return nil, fmt.Errorf("cannot determine whether TalosMachine %q may be deleted: %w", m.GetName(), err)

@@ -15,7 +15,7 @@ import (
 // cancelRemoval undoes a removal that has started and is no longer requested: its topology has withdrawn the request, or the object was
 // restored from a backup, which has no deletion timestamp. Past the point of no return, it continues the removal instead.
 func (e *external) cancelRemoval(ctx context.Context, mg *v1alpha1.TalosMachine) error {
-	f, err := e.survey.Cluster(ctx, clusterOf(mg), idOf(mg))
+	f, err := e.survey.Cluster(ctx, mg.ClusterKey(), idOf(mg))
 	if err != nil {
 		return fmt.Errorf("cannot check whether the removal can still be canceled: %w", err)
 	}

@@ -362,7 +362,7 @@ func TestWatchPeriodStartsAtTryApply(t *testing.T) {
 	b.inSync("cp-1") // Or the worker would give the lock back.
 	b.forget()
 	m := b.get("w-1")
-	_, err := b.conn.locks.AcquireDisruptiveLock(t.Context(), clusterOf(m), holderOf(m, purposeConfig), disruption.NotExempt, 0)
+	_, err := b.conn.locks.AcquireDisruptiveLock(t.Context(), m.ClusterKey(), holderOf(m, purposeConfig), disruption.NotExempt, 0)
 	b.must(err)
 	b.clock.Step(b.conn.drift.Settle)
 	b.passUntil("w-1", func() bool { return len(b.sent()) > 0 })

@@ -43,7 +43,7 @@ func (e *external) forgetUnwiped(ctx context.Context, mg *v1alpha1.TalosMachine)
 // updateCluster changes the annotations of the TalosCluster of a machine, unless the cluster is deleted.
 func (p parts) updateCluster(ctx context.Context, mg *v1alpha1.TalosMachine, change func(*v1alpha1.TalosCluster) error) error {
 	c := &v1alpha1.TalosCluster{}
-	if err := p.reader.Get(ctx, clusterOf(mg), c); kerrors.IsNotFound(err) || meta.WasDeleted(c) {
+	if err := p.reader.Get(ctx, mg.ClusterKey(), c); kerrors.IsNotFound(err) || meta.WasDeleted(c) {
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("cannot get the TalosCluster: %w", err)

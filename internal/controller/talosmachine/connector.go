@@ -60,9 +60,9 @@ func (c *connector) open(ctx context.Context, mg *v1alpha1.TalosMachine) (*exter
 		return e, nil
 	}
 	cluster := &v1alpha1.TalosCluster{}
-	err := c.kube.Get(ctx, clusterOf(mg), cluster)
+	err := c.kube.Get(ctx, mg.ClusterKey(), cluster)
 	if kerrors.IsNotFound(err) {
-		c.watches.Nodes.Forget(clusterOf(mg))
+		c.watches.Nodes.Forget(mg.ClusterKey())
 		e.connectErr = fmt.Errorf("TalosCluster %q does not exist", mg.ClusterName())
 		return e, nil
 	}

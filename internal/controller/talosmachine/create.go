@@ -128,7 +128,7 @@ func (e *external) checkMayConfigure(ctx context.Context, mg *v1alpha1.TalosMach
 		return fmt.Errorf("cannot get the TalosMachine: %w", err)
 	}
 	cluster := &v1alpha1.TalosCluster{}
-	if err := e.reader.Get(ctx, clusterOf(mg), cluster); err != nil {
+	if err := e.reader.Get(ctx, mg.ClusterKey(), cluster); err != nil {
 		return fmt.Errorf("cannot get the TalosCluster: %w", err)
 	}
 	return identify.Recipient(now).CheckFirst(identify.Recipient(mg), e.observed.Sighting().Qualified, meta.WasDeleted(cluster))
@@ -136,7 +136,7 @@ func (e *external) checkMayConfigure(ctx context.Context, mg *v1alpha1.TalosMach
 
 // checkIsUnique returns uncached facts, or an error if another TalosMachine has the identity or the hostname of this one.
 func (e *external) checkIsUnique(ctx context.Context, mg *v1alpha1.TalosMachine) (facts.Cluster, error) {
-	f, err := e.survey.Objects(ctx, clusterOf(mg))
+	f, err := e.survey.Objects(ctx, mg.ClusterKey())
 	if err != nil {
 		return f, fmt.Errorf("cannot read the machines of the cluster: %w", err)
 	}

@@ -63,7 +63,7 @@ func (e *external) scheduleRequeue(mg *v1alpha1.TalosMachine, o step.Outcome) {
 
 // newWork returns the runner's inputs for a disruption of the machine.
 func (e *external) newWork(mg *v1alpha1.TalosMachine, purpose string) disruption.Work {
-	w := disruption.Work{Cluster: clusterOf(mg), By: holderOf(mg, purpose), ConnectErr: e.connectErr, Object: mg}
+	w := disruption.Work{Cluster: mg.ClusterKey(), By: holderOf(mg, purpose), ConnectErr: e.connectErr, Object: mg}
 	if e.clients != nil {
 		w.Clients, w.Drain = e.clients, eviction.OptionsOf(mg.Spec.ForProvider.Drain, e.clients.Drain())
 	}

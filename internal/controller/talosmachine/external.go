@@ -119,7 +119,7 @@ func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (_ man
 	case actionCancelRemoval:
 		err = e.cancelRemoval(ctx, mg)
 	case actionReleaseLock:
-		err = e.locks.Release(ctx, clusterOf(mg), holderOf(mg, purposeRemoval))
+		err = e.locks.Release(ctx, mg.ClusterKey(), holderOf(mg, purposeRemoval))
 	}
 	return managed.ExternalUpdate{}, err
 }
@@ -151,7 +151,7 @@ func (e *external) subject(mg *v1alpha1.TalosMachine) drift.Subject {
 
 // surveyCluster returns uncached facts with the machine as the target.
 func (p parts) surveyCluster(ctx context.Context, mg *v1alpha1.TalosMachine) (facts.Cluster, error) {
-	f, err := p.survey.Cluster(ctx, clusterOf(mg), idOf(mg))
+	f, err := p.survey.Cluster(ctx, mg.ClusterKey(), idOf(mg))
 	if err != nil {
 		return f, fmt.Errorf("cannot survey the cluster: %w", err)
 	}
@@ -163,10 +163,6 @@ func (p parts) forget(machine types.UID) {
 	p.cache.Forget(machine)
 	p.watches.Machines.Forget(machine)
 	p.drift.Forget(machine)
-}
-
-func clusterOf(mg *v1alpha1.TalosMachine) types.NamespacedName {
-	return types.NamespacedName{Namespace: mg.GetNamespace(), Name: mg.ClusterName()}
 }
 
 func idOf(mg *v1alpha1.TalosMachine) facts.MachineID { return facts.MachineID(mg.GetUID()) }

@@ -68,7 +68,7 @@ func (f *finalizer) finalize(ctx context.Context, mg *v1alpha1.TalosMachine) err
 		}
 	}
 	if !mg.Spec.ForProvider.Approved || isCompleted {
-		return f.locks.Release(ctx, clusterOf(mg), holder)
+		return f.locks.Release(ctx, mg.ClusterKey(), holder)
 	}
 	if !mg.LeftAlone() {
 		return errors.New("the removal of the machine is not complete")
@@ -98,7 +98,7 @@ func (f *finalizer) confirmRemoval(ctx context.Context, mg *v1alpha1.TalosMachin
 // orphan cancels any disruption in progress on a machine that is being orphaned, if the disruption is still reversible.
 func (f *finalizer) orphan(ctx context.Context, mg *v1alpha1.TalosMachine, record *v1alpha1.RemovalRecord) error {
 	holder := holderOf(mg, purposeRemoval)
-	lock, err := f.locks.HeldBy(ctx, clusterOf(mg), holder)
+	lock, err := f.locks.HeldBy(ctx, mg.ClusterKey(), holder)
 	if err != nil {
 		return err
 	}
@@ -107,14 +107,14 @@ func (f *finalizer) orphan(ctx context.Context, mg *v1alpha1.TalosMachine, recor
 		return nil // No disruption has started.
 	}
 	if isUnwipedDiskAccepted(mg) {
-		return f.locks.Release(ctx, clusterOf(mg), holder)
+		return f.locks.Release(ctx, mg.ClusterKey(), holder)
 	}
 	if (lock != nil && lock.Irreversible) || (record != nil && record.Reset) || f.actor.Running(disruptionOf(mg, purposeRemoval)) {
 		return irreversibleRemovalError(mg)
 	}
 	if lock != nil {
 		// Take over the lock, so that a reconcile in another process makes no further changes to the machine.
-		if err := f.locks.TakeOver(ctx, clusterOf(mg), holder); err != nil {
+		if err := f.locks.TakeOver(ctx, mg.ClusterKey(), holder); err != nil {
 			return err
 		}
 	}
@@ -128,9 +128,9 @@ func (f *finalizer) undoDisruption(ctx context.Context, mg *v1alpha1.TalosMachin
 		return err
 	}
 	if e.cluster == nil {
-		return f.locks.Release(ctx, clusterOf(mg), holderOf(mg, purposeRemoval))
+		return f.locks.Release(ctx, mg.ClusterKey(), holderOf(mg, purposeRemoval))
 	}
-	facts, err := f.survey.Cluster(ctx, clusterOf(mg), idOf(mg))
+	facts, err := f.survey.Cluster(ctx, mg.ClusterKey(), idOf(mg))
 	if err != nil {
 		return fmt.Errorf("cannot check whether the removal can still be canceled: %w", err)
 	}

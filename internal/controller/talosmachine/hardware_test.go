@@ -208,7 +208,7 @@ func TestNewcomerDoesNotBlockAMember(t *testing.T) {
 
 				b.reconcileEach("w-2")
 				b.wantSent() // The member has not pinned its hardware address yet.
-				f, err := b.survey.Objects(t.Context(), clusterOf(b.get("w-1")))
+				f, err := b.survey.Objects(t.Context(), b.get("w-1").ClusterKey())
 				b.must(err)
 				if r := guard.Identity(f, "uid-w-1"); r != nil {
 					t.Errorf("the member is blocked: %s", r.Message)

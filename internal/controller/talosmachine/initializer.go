@@ -30,7 +30,7 @@ func (i *initializer) Initialize(ctx context.Context, obj resource.Managed) erro
 		return nil
 	}
 	cluster := &v1alpha1.TalosCluster{}
-	if err := i.kube.Get(ctx, clusterOf(mg), cluster); kerrors.IsNotFound(err) {
+	if err := i.kube.Get(ctx, mg.ClusterKey(), cluster); kerrors.IsNotFound(err) {
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("cannot get the TalosCluster: %w", err)

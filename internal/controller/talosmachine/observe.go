@@ -92,7 +92,7 @@ func (e *external) observe(ctx context.Context, mg *v1alpha1.TalosMachine) error
 		e.observed.absent = removed || !mg.Spec.ForProvider.Approved
 	case removed:
 		e.observed.phase = phaseRemoved
-		held, err := e.locks.HeldBy(ctx, clusterOf(mg), holderOf(mg, purposeRemoval))
+		held, err := e.locks.HeldBy(ctx, mg.ClusterKey(), holderOf(mg, purposeRemoval))
 		if held != nil {
 			e.observed.action = actionReleaseLock
 		}
@@ -139,7 +139,7 @@ func (e *external) observeUnapproved(ctx context.Context, mg *v1alpha1.TalosMach
 }
 
 func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachine) error {
-	lock, err := e.locks.Peek(ctx, clusterOf(mg))
+	lock, err := e.locks.Peek(ctx, mg.ClusterKey())
 	if err != nil {
 		return fmt.Errorf("cannot read the cluster lock: %w", err)
 	}
@@ -158,7 +158,7 @@ func (e *external) observeApproved(ctx context.Context, mg *v1alpha1.TalosMachin
 		return err
 	}
 	// An abandoned request blocks all other work for five minutes, and Update does not run for a machine that is off.
-	return cmp.Or(err, e.locks.Withdraw(ctx, clusterOf(mg), holderOf(mg, purposeConfig)))
+	return cmp.Or(err, e.locks.Withdraw(ctx, mg.ClusterKey(), holderOf(mg, purposeConfig)))
 }
 
 // mayStop reports whether the operation that holds the lock may have stopped a machine. Only a worker is named in its holder.
@@ -234,15 +234,15 @@ func (e *external) cachedFacts(ctx context.Context, mg *v1alpha1.TalosMachine, f
 	e.expireCacheIfJoining(mg)
 	switch {
 	case e.observed.Live.Mode != facts.Configured:
-		f, err = e.cache.Cluster(ctx, clusterOf(mg), 0)
+		f, err = e.cache.Cluster(ctx, mg.ClusterKey(), 0)
 	case first:
-		f, err = e.cache.ForMachine(ctx, clusterOf(mg), idOf(mg), 0)
+		f, err = e.cache.ForMachine(ctx, mg.ClusterKey(), idOf(mg), 0)
 	default:
-		f, err = e.cache.ForMachine(ctx, clusterOf(mg), idOf(mg), e.idleMaxAge)
+		f, err = e.cache.ForMachine(ctx, mg.ClusterKey(), idOf(mg), e.idleMaxAge)
 	}
 	m, known := f.Machine(idOf(mg))
 	if err == nil && known && m.HardwareAddress != mg.PinnedHardwareAddress() {
-		e.cache.Invalidate(clusterOf(mg))
+		e.cache.Invalidate(mg.ClusterKey())
 		return e.surveyCluster(ctx, mg) // The cached facts may hold the Node of another machine with the same UUID.
 	}
 	if err == nil && (!known || m.UUID != mg.PinnedUUID() || f.Generation < e.cluster.GetGeneration()) {
@@ -252,8 +252,8 @@ func (e *external) cachedFacts(ctx context.Context, mg *v1alpha1.TalosMachine, f
 }
 
 func (e *external) observeUnreachable(ctx context.Context, mg *v1alpha1.TalosMachine, cause error) (err error) {
-	f, _ := e.cache.Cluster(ctx, clusterOf(mg), 0) // The machine's own error matters more.
-	f = f.WithMachine(idOf(mg), func(m *facts.Machine) { e.cache.RefreshNode(clusterOf(mg), m, mg) })
+	f, _ := e.cache.Cluster(ctx, mg.ClusterKey(), 0) // The machine's own error matters more.
+	f = f.WithMachine(idOf(mg), func(m *facts.Machine) { e.cache.RefreshNode(mg.ClusterKey(), m, mg) })
 	if class := talos.ClassOf(cause); !mg.Spec.ForProvider.OutOfService && (class == talos.Unreachable || class == talos.Timeout) {
 		api := e.clients.Machine(mg.Spec.ForProvider.Address)
 		e.watches.Machines.AwaitReturn(mg, func(ctx context.Context) error { //nolint:contextcheck // The probe outlives the reconcile.
@@ -317,7 +317,7 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 	o.cordoned = mg.Status.AtProvider.Cordoned
 	o.unfinished = (o.cordoned && !o.operated) || node.Outdated || node.Former != "" || o.locked || config.Last.Phase.IsOpen()
 	if config.ID() != "" { // The limit depends on all other machines.
-		all, err := e.cache.Cluster(ctx, clusterOf(mg), e.idleMaxAge)
+		all, err := e.cache.Cluster(ctx, mg.ClusterKey(), e.idleMaxAge)
 		if err != nil {
 			return fmt.Errorf("cannot survey the cluster: %w", err)
 		}

@@ -17,7 +17,7 @@ import (
 // setReplacedStatus updates the status of a machine whose address belongs to a different machine. Only the state of its Node and the
 // removal checks still apply to it.
 func (e *external) setReplacedStatus(ctx context.Context, mg *v1alpha1.TalosMachine) {
-	f, _ := e.cache.Cluster(ctx, clusterOf(mg), 0) // The identity mismatch matters more.
+	f, _ := e.cache.Cluster(ctx, mg.ClusterKey(), 0) // The identity mismatch matters more.
 	f = e.withLiveState(f, mg, e.observed.Live).WithMachine(idOf(mg), func(m *facts.Machine) { survey.SetSpecFacts(m, mg) })
 	f = e.withLocalVolumes(ctx, mg, f)
 	m, ok := f.Machine(idOf(mg))
@@ -38,7 +38,7 @@ func (e *external) withLiveState(f facts.Cluster, mg *v1alpha1.TalosMachine, liv
 			}
 		}
 		m.Live = facts.Of(live)
-		e.cache.RefreshNode(clusterOf(mg), m, mg)
+		e.cache.RefreshNode(mg.ClusterKey(), m, mg)
 	})
 }
 

@@ -102,7 +102,7 @@ func (v configWorkflow) Admit(ctx context.Context) (maxConcurrent int, err error
 	if v.observed.locked || configure.Verdict(v.config) == configure.InSync {
 		return v.observed.maxConcurrent, nil
 	}
-	f, err := v.survey.Objects(ctx, clusterOf(v.mg))
+	f, err := v.survey.Objects(ctx, v.mg.ClusterKey())
 	if err != nil {
 		return 0, fmt.Errorf("cannot read the machines of the cluster: %w", err)
 	}

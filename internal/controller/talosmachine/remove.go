@@ -19,7 +19,7 @@ func (e *external) remove(ctx context.Context, mg *v1alpha1.TalosMachine) error 
 	if err := e.recordFailedChange(ctx, mg); err != nil {
 		return err
 	}
-	e.cache.Expire(clusterOf(mg)) // The precheck would otherwise repeat a wait that has ended.
+	e.cache.Expire(mg.ClusterKey()) // The precheck would otherwise repeat a wait that has ended.
 	w := e.newWork(mg, purposeRemoval)
 	w.Access = facts.Delete
 	return e.run(ctx, mg, w, removalWorkflow{e, mg})
@@ -57,7 +57,7 @@ func (v removalWorkflow) IsOutdated(ctx context.Context, r *guard.Refusal) bool 
 	if r.Reason != reasons.NotAllowed {
 		return false
 	}
-	f, err := v.survey.Objects(ctx, clusterOf(v.mg))
+	f, err := v.survey.Objects(ctx, v.mg.ClusterKey())
 	m, _ := f.Machine(idOf(v.mg))
 	return err == nil && (m.AllowDelete || f.Teardown)
 }

@@ -98,7 +98,7 @@ func (b *bench) previewOf(name string, secret *corev1.Secret) string {
 	b.must(files.Load(b.t.Context(), "files", strings.NewReader(b.encode(secret)+"\n---\n"+b.encode(manifest))))
 	m.Spec.ForProvider.ConfigPatches = nil
 	before := preview.ClusterObjects{Cluster: b.cluster(), Machines: map[string]*v1alpha1.TalosMachine{name: m}}
-	diff, err := files.Compare(b.t.Context(), clusterOf(m), before)
+	diff, err := files.Compare(b.t.Context(), m.ClusterKey(), before)
 	return fmt.Sprint(b.encode(diff), err)
 }
 

@@ -23,9 +23,9 @@ const purposeService = "out of service"
 // observeOutOfService replaces the action for a machine that is out of service. Only a try continues, which Talos would otherwise revert.
 func (e *external) observeOutOfService(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	o := &e.observed
-	f, _ := e.cache.ForMachine(ctx, clusterOf(mg), idOf(mg), e.idleMaxAge) // Without facts, the workflow reports the cause.
+	f, _ := e.cache.ForMachine(ctx, mg.ClusterKey(), idOf(mg), e.idleMaxAge) // Without facts, the workflow reports the cause.
 	m, _ := f.Machine(idOf(mg))
-	e.cache.RefreshNode(clusterOf(mg), &m, mg)
+	e.cache.RefreshNode(mg.ClusterKey(), &m, mg)
 	node, _ := m.Node.Get()
 	switch o.absent = false; {
 	case o.locked && o.phase == phaseConfigured && o.drift.Config.Last.Phase == phase.Tried:
@@ -66,7 +66,7 @@ func (e *external) returnToService(ctx context.Context, mg *v1alpha1.TalosMachin
 	}
 	m, _ := e.observed.facts.Machine(idOf(mg))
 	node, _ := m.Node.Get()
-	defer e.cache.Invalidate(clusterOf(mg))
+	defer e.cache.Invalidate(mg.ClusterKey())
 	e.requeueSoon(mg)
 	return act.ReturnToService(ctx, kube, node.Name)
 }
@@ -98,7 +98,7 @@ func (v serviceWorkflow) Next(f facts.Cluster) step.Decision { return service.Ne
 func (v serviceWorkflow) report(o step.Outcome) {
 	switch m, _ := o.Observed.Machine(idOf(v.mg)); {
 	case o.Result == step.Finished && !m.OutOfService: // The facts are older than the spec.
-		v.cache.Invalidate(clusterOf(v.mg))
+		v.cache.Invalidate(v.mg.ClusterKey())
 		v.requeueSoon(v.mg)
 	case o.Result == step.Finished:
 		markOutOfService(v.mg)

@@ -45,7 +45,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 	}
 	o.Shard.OnRelease(func(of client.Object) bool {
 		if m, ok := of.(*v1alpha1.TalosMachine); ok {
-			watches.Nodes.Forget(clusterOf(m))
+			watches.Nodes.Forget(m.ClusterKey())
 			c.forget(m.GetUID())
 		}
 		return engine.Background.Leave(string(of.GetUID()))

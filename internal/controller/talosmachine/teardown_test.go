@@ -71,7 +71,7 @@ func refusals(t *testing.T) float64 {
 // before does not say yet that they may go.
 func TestTeardownIsNotRefused(t *testing.T) {
 	b, before := newBench(t, 3, four[:3], []string{"w-1"}), refusals(t)
-	_, err := b.conn.cache.WithTarget(context.Background(), clusterOf(b.get("w-1")), "uid-w-1")
+	_, err := b.conn.cache.WithTarget(context.Background(), b.get("w-1").ClusterKey(), "uid-w-1")
 	b.must(err)
 	b.tearDown()
 	b.must(b.mgmt.Delete(context.Background(), b.get("w-1")))

@@ -33,7 +33,7 @@ func (e *external) joinAge(mg *v1alpha1.TalosMachine) (time.Duration, bool) {
 // expireCacheIfJoining makes a joining machine observe the progress of its cluster without delay.
 func (e *external) expireCacheIfJoining(mg *v1alpha1.TalosMachine) {
 	if age, joining := e.joinAge(mg); joining && requeue.IsRecent(age) {
-		e.cache.Expire(clusterOf(mg))
+		e.cache.Expire(mg.ClusterKey())
 	}
 }
 

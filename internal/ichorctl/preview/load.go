@@ -227,13 +227,9 @@ func Clusters(files ...*Files) []types.NamespacedName {
 		all = slices.AppendSeq(all, maps.Keys(f.clusters))
 		all = slices.AppendSeq(all, maps.Keys(f.topologies))
 		for _, m := range f.machines {
-			all = append(all, clusterOf(m))
+			all = append(all, m.ClusterKey())
 		}
 	}
 	slices.SortFunc(all, func(a, b types.NamespacedName) int { return cmp.Compare(a.String(), b.String()) })
 	return slices.DeleteFunc(slices.Compact(all), func(key types.NamespacedName) bool { return key.Name == "" })
-}
-
-func clusterOf(m *v1alpha1.TalosMachine) types.NamespacedName {
-	return types.NamespacedName{Namespace: m.GetNamespace(), Name: m.ClusterName()}
 }

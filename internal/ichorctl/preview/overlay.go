@@ -66,7 +66,7 @@ func (f *Files) overlay(before ClusterObjects, key types.NamespacedName) Cluster
 		Cluster: f.clusters[key].DeepCopy(), Machines: map[string]*v1alpha1.TalosMachine{}, topology: f.topologies[key], wiped: map[string]bool{},
 	}
 	for _, m := range f.machines {
-		if clusterOf(m) == key {
+		if m.ClusterKey() == key {
 			after.Machines[m.GetName()] = m
 		}
 	}

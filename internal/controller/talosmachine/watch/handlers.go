@@ -133,14 +133,14 @@ func (f finder) rolloutHandler(c Cache) handler.EventHandler {
 		if !ok {
 			return nil
 		}
-		next, workers := byRole(f.find(ctx, clusterOf(done), waitingFor(reasons.WaitingForTurn)))
+		next, workers := byRole(f.find(ctx, done.ClusterKey(), waitingFor(reasons.WaitingForTurn)))
 		if len(workers) > 0 {
 			other := fnv.New32a()
 			_, _ = other.Write([]byte(done.GetName())) // It never fails.
 			next = append(next, workers[0], workers[other.Sum32()%uint32(len(workers))])
 		}
 		if len(next) > 0 {
-			c.Invalidate(clusterOf(done)) // The cached state may be older than this event.
+			c.Invalidate(done.ClusterKey()) // The cached state may be older than this event.
 		}
 		return next
 	})

@@ -72,7 +72,7 @@ func indexKeys(m *v1alpha1.TalosMachine) []string {
 	}
 	keys := make([]string, 0, len(traits))
 	for _, t := range traits {
-		keys = append(keys, t.in(clusterOf(m)))
+		keys = append(keys, t.in(m.ClusterKey()))
 	}
 	return keys
 }

@@ -115,13 +115,13 @@ func (w *Machines) PollInterval(mg resource.Managed, poll time.Duration) time.Du
 		isIdle := c.Status == corev1.ConditionTrue && !w.missesNode(m.GetUID())
 		switch {
 		case m.Spec.ForProvider.Role != v1alpha1.RoleWorker:
-			if isIdle && w.idle.Covers(clusterOf(m)) {
+			if isIdle && w.idle.Covers(m.ClusterKey()) {
 				return 2 * idle.Factor * poll // The poll of the cluster comes earlier, and triggers that of its control planes.
 			}
 		case isIdle:
-			return idle.UntilSlot(clusterOf(m), slotOffset(m.GetUID(), w.watchCount(clusterOf(m))), idle.Factor*poll, w.clock.Now())
+			return idle.UntilSlot(m.ClusterKey(), slotOffset(m.GetUID(), w.watchCount(m.ClusterKey())), idle.Factor*poll, w.clock.Now())
 		case c.Status == corev1.ConditionTrue || c.Reason == reasons.WaitingForTurn:
-			poll *= time.Duration(min(1+w.watchCount(clusterOf(m))/maxPollingWorkers, maxWaitPollFactor))
+			poll *= time.Duration(min(1+w.watchCount(m.ClusterKey())/maxPollingWorkers, maxWaitPollFactor))
 		}
 	}
 	return poll + time.Duration((rand.Float64()*2-1)*pollJitter*float64(poll))
@@ -142,7 +142,7 @@ type Watcher func(ctx context.Context, address string, notify func(talos.StateDi
 // WatcherOf returns the Watcher for a machine. Events of a control plane affect etcd, so they invalidate the cached cluster state before
 // they trigger a reconcile.
 func WatcherOf(mg *v1alpha1.TalosMachine, c Client, s Cache) Watcher {
-	cluster, role := clusterOf(mg), mg.Spec.ForProvider.Role
+	cluster, role := mg.ClusterKey(), mg.Spec.ForProvider.Role
 	return func(ctx context.Context, address string, notify func(talos.StateDigest), ended func(error)) {
 		if role == v1alpha1.RoleWorker {
 			c.Watch(ctx, address, notify, ended)
@@ -172,7 +172,7 @@ func (w *Machines) Ensure(mg *v1alpha1.TalosMachine, seen talos.StateDigest, wat
 	}
 	delete(w.polled, id)
 	ctx, stop := context.WithCancel(w.base)
-	is := &machineWatch{cluster: clusterOf(mg), role: mg.Spec.ForProvider.Role, address: address, stop: stop, started: now, last: seen}
+	is := &machineWatch{cluster: mg.ClusterKey(), role: mg.Spec.ForProvider.Role, address: address, stop: stop, started: now, last: seen}
 	w.watches[id] = is
 	w.counts[is.cluster]++
 	// Retain only the metadata that is needed to enqueue the machine.

@@ -65,11 +65,11 @@ func (f finder) clusterStateHandler() handler.EventHandler {
 // It does not use the release of the lock, because a refused removal releases the lock and would trigger itself in a loop.
 func (f finder) removalHandler(c Cache) handler.EventHandler {
 	enqueue := func(ctx context.Context, m *v1alpha1.TalosMachine, q queue) {
-		blocked := slices.DeleteFunc(requests(f.find(ctx, clusterOf(m), awaitsRemoval)), func(r reconcile.Request) bool {
+		blocked := slices.DeleteFunc(requests(f.find(ctx, m.ClusterKey(), awaitsRemoval)), func(r reconcile.Request) bool {
 			return r.Name == m.GetName()
 		})
 		if len(blocked) > 0 {
-			c.Invalidate(clusterOf(m))
+			c.Invalidate(m.ClusterKey())
 		}
 		for _, r := range blocked {
 			q.Add(r)

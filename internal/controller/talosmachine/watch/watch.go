@@ -89,7 +89,3 @@ func (s Sources) AddTo(b *builder.Builder, c Cache) *builder.Builder {
 		WatchesRawSource(source.Channel(s.Machines.events, &handler.EnqueueRequestForObject{})).
 		WatchesRawSource(source.Channel(s.Machines.broken, ratelimit.Disconnected()))
 }
-
-func clusterOf(mg *v1alpha1.TalosMachine) types.NamespacedName {
-	return types.NamespacedName{Namespace: mg.GetNamespace(), Name: mg.ClusterName()}
-}
