@@ -55,22 +55,14 @@ func (e *external) reportUnreachable(mg *v1alpha1.TalosMachine, cached facts.Clu
 		unreachable := cached.WithMachine(idOf(mg), func(m *facts.Machine) { m.Live = facts.Unknown[facts.Live](err.Error()) })
 		report = status.InstallReport(mg, e.trackInstall(mg, unreachable))
 	}
-	status.SetSurveyed(
-		mg,
-		cached,
-		e.marker.clock.Now(),
-	) // Removable depends on the other machines, and matters most for a machine that is down.
+	// Removable depends on the other machines, and matters most for a machine that is down.
+	status.SetSurveyed(mg, cached, e.marker.clock.Now())
 	if report.IsNormal() && slices.Contains(bootErrors, talos.ClassOf(err)) {
 		mg.Status.AtProvider.Stage = v1alpha1.StageUnknown
 		status.MarkInstall(mg, report, "")
 		status.MarkNotInstalled(mg)
-		status.SetCondition(
-			mg,
-			v1alpha1.TypeReachable,
-			corev1.ConditionFalse,
-			reasons.Booting,
-			"The Talos API is not expected to respond in this install phase",
-		)
+		status.SetCondition(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reasons.Booting,
+			"The Talos API is not expected to respond in this install phase")
 		return true
 	}
 	if report.Stalled {
