@@ -181,7 +181,7 @@ func terminatingOutcome(w Work) step.Outcome {
 // this provider may never release the lock or let it expire.
 func WaitsForLock(cluster string, he *clusterlock.HeldError) string {
 	if he.Limit > 0 { // Holder names are omitted, or every waiting machine would need a status update whenever a holder finishes.
-		return fmt.Sprintf("The maximum number of workers (%d) is already being updated. Resumes automatically when one of them finishes",
+		return fmt.Sprintf("The maximum number of workers (%d) is already in progress. Resumes automatically when one of them finishes",
 			he.Limit)
 	}
 	own := []string{v1alpha1.TalosMachineKind, v1alpha1.TalosClusterKind, v1alpha1.TalosOperationKind}

@@ -90,11 +90,12 @@ func (r *Runner) finishWithoutLock(ctx context.Context, w Work, wf Workflow, rem
 	return step.Outcome{Result: step.Finished, Step: d.Step, Message: d.Message, Observed: f}, nil
 }
 
-// decideFromCache returns a decision only if a monitored machine keeps waiting, or if a holder of a shared lock is done.
+// decideFromCache returns a decision only if a monitored machine keeps waiting, or if a holder of a shared lock is done. The end of a
+// removal releases a finalizer, so it always needs a survey.
 func (r *Runner) decideFromCache(ctx context.Context, w Work, wf Workflow) (facts.Cluster, step.Decision) {
 	rollout, ok := wf.(Rollout)
 	monitoring := ok && rollout.IsMonitoring()
-	if !monitoring && !w.shared {
+	if w.Access == facts.Delete || (!monitoring && !w.shared) {
 		return facts.Cluster{}, nil
 	}
 	f, err := r.cache.WithTarget(ctx, w.Cluster, w.target())

@@ -490,6 +490,11 @@ func TestRun(t *testing.T) {
 			before: func(w *world) { w.work.MaxConcurrent = 2; w.join(mine); w.down = errBoom }, verb: says{then: done},
 			want: end{Result: step.Finished},
 		},
+		"RemovalIsDoneOnlyAfterASurvey": {
+			reason: "Cached facts must not release a finalizer.",
+			before: func(w *world) { w.work.MaxConcurrent, w.work.Access = 2, facts.Delete; w.join(mine); w.down = errBoom },
+			verb:   says{then: done}, want: end{Result: step.Failed, Holder: "cp-1", Err: true},
+		},
 		"FullOfTheDead": {
 			reason: "Who has vanished keeps nobody from having a turn.",
 			before: func(w *world) {

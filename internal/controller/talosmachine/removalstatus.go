@@ -134,7 +134,7 @@ func (v removalWorkflow) report(o step.Outcome) {
 		if o.Reason == reasons.DrainBlocked {
 			o.Message += v.marker.overdueMessage(v.mg, o.Step, v.drainTimeout(v.mg))
 		}
-		if slices.Contains([]reasons.Reason{reasons.WaitingForLock, reasons.WaitingForCapacity}, o.Reason) {
+		if slices.Contains([]reasons.Reason{reasons.WaitingForLock, reasons.WaitingForTurn, reasons.WaitingForCapacity}, o.Reason) {
 			// The step did not run, and a lost lock no longer shows whether the removal is irreversible.
 			o.Irreversible = removal.Irreversible(o.Observed, idOf(v.mg)) || wasIrreversible(v.mg)
 		}

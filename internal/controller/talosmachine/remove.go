@@ -14,6 +14,9 @@ import (
 
 const purposeRemoval = "removal"
 
+// teardownWorkers is how many workers share the lock in a teardown, which keeps no workload available.
+const teardownWorkers = 250
+
 // remove advances the removal by one step.
 func (e *external) remove(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	if err := e.recordFailedChange(ctx, mg); err != nil {
@@ -21,7 +24,9 @@ func (e *external) remove(ctx context.Context, mg *v1alpha1.TalosMachine) error 
 	}
 	e.cache.Expire(mg.ClusterKey()) // The precheck would otherwise repeat a wait that has ended.
 	w := e.newWork(mg, purposeRemoval)
-	w.Access = facts.Delete
+	if w.Access = facts.Delete; e.isTearingDown(mg) && mg.Spec.ForProvider.Role == v1alpha1.RoleWorker {
+		w.MaxConcurrent = teardownWorkers
+	}
 	return e.run(ctx, mg, w, removalWorkflow{e, mg})
 }
 

@@ -132,6 +132,19 @@ func TestTeardown(t *testing.T) {
 	}
 }
 
+// TestTeardownResetsWorkersTogether reconciles each worker twice, which records and sends its reset unless it waits for the other one.
+func TestTeardownResetsWorkersTogether(t *testing.T) {
+	b := newBench(t, 3, four[:3], []string{"w-1", "w-2"})
+	b.tearDown()
+	for _, name := range []string{"w-1", "w-2", "cp-1", "w-1", "w-2", "cp-1"} {
+		b.pass(name)
+	}
+	if n := count(b.sent(), "Reset"); n != 2 {
+		t.Errorf("got %d resets, want one for each worker; sent %q", n, b.sent())
+	}
+	b.walkDown()
+}
+
 func TestTeardownSurvivesCrashes(t *testing.T) {
 	sweep{
 		victim: "cp-1",
