@@ -158,6 +158,9 @@ func TestFailedCompositionBlocks(t *testing.T) {
 	earlier := xpv2.Condition{Type: topology.TypeSpecObserved, Status: corev1.ConditionTrue, Message: Composed(1)}
 	fatal := xpv2.Condition{Type: topology.TypeClaimObserved, Status: corev1.ConditionUnknown, Reason: "FatalError"}
 	for kind, all := range map[string][]xpv2.Condition{topology.KindTopology: {failed, earlier}, topology.KindClaim: {synced, fatal}} {
+		if got := OfUnsynced(kind, "prod", 2, xpv2.NewConditionedStatus(all...), time.Now()); len(got) != 1 || got[0].Class != reasons.Waiting {
+			t.Errorf("%s: got %+v directly after the edit, want one Waiting finding", kind, got)
+		}
 		got := OfUnsynced(kind, "prod", 2, xpv2.NewConditionedStatus(all...), time.Now().Add(delayedPatience))
 		if len(got) != 1 || got[0].Class != reasons.Blocked || got[0].Message == "" {
 			t.Errorf("%s: got %+v, want one Blocked finding with a message", kind, got)

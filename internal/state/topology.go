@@ -99,6 +99,7 @@ func OfUnsynced(kind, name string, generation int64, status *xpv2.ConditionedSta
 	f := r.unlessTrue(xpv2.TypeSynced)
 	if f.IsSettled() && HasFailedComposite(status) {
 		f = r.of(topology.TypeClaimObserved)
+		f.Since = r.updated // Crossplane does not update the time of that condition.
 		f.Message = "Crossplane cannot compose the claim. Ask an administrator to fix the error in the Synced condition of its XTalosTopology"
 	}
 	if !f.IsSettled() {
