@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/metrics"
 )
 
@@ -143,6 +144,22 @@ func TestTeardownResetsWorkersTogether(t *testing.T) {
 		t.Errorf("got %d resets, want one for each worker; sent %q", n, b.sent())
 	}
 	b.walkDown()
+}
+
+// TestWithdrawnTeardownFinishesItsWorkers removes the permission while two workers share the lock, past their point of no return.
+func TestWithdrawnTeardownFinishesItsWorkers(t *testing.T) {
+	b, all := newBench(t, 3, four[:3], []string{"w-1", "w-2"}), []string{"w-1", "w-2", "cp-1", "cp-2", "cp-3"}
+	b.tearDown()
+	b.pass("w-1")
+	b.pass("w-2")
+	c := &v1alpha1.TalosCluster{}
+	b.must(b.mgmt.Get(t.Context(), b.get("w-1").ClusterKey(), c))
+	delete(c.Annotations, v1alpha1.AnnotationAllowDelete)
+	b.must(b.mgmt.Update(t.Context(), c))
+	done := func() bool { return b.isRemoved("w-1") && b.isRemoved("w-2") && b.lockHolder() == nil }
+	if b.passAll(all, done); !done() || count(b.sent(), "Reset") != 2 || count(b.sent(), "LeaveEtcd") > 0 {
+		t.Errorf("w-1 reports %s, and the lock is held by %+v; sent %q", b.removalReason("w-1"), b.lockHolder(), b.sent())
+	}
 }
 
 func TestTeardownSurvivesCrashes(t *testing.T) {

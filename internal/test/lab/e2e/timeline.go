@@ -96,7 +96,7 @@ func measures() []measure {
 			end: removalStarted, collected: true,
 			shared: of{edited, repairDue, nodeReady, etcdHealthy, podsSettled, machineGone, deleteAccepted, clusterGone},
 		},
-		// Machines are removed one at a time. The wait includes the drain and the etcd member removal. A teardown resets all machines
+		// Control planes are removed one at a time. The wait includes the drain and the etcd member removal. A teardown resets all machines
 		// before their TalosMachines are deleted.
 		{end: resetSent, own: of{removalStarted}, shared: of{clusterDeleting, resetSent}},
 		{end: machineGone, own: of{removalStarted, resetSent}},
