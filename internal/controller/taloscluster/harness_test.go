@@ -17,7 +17,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/types"
-	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	testclock "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
@@ -79,15 +78,6 @@ func deleted(c *v1alpha1.TalosCluster) {
 	now := metav1.NewTime(testNow)
 	c.SetDeletionTimestamp(&now)
 	c.SetFinalizers([]string{v1alpha1.FinalizerCluster})
-}
-
-func newScheme(t *testing.T) *runtime.Scheme {
-	t.Helper()
-	s := runtime.NewScheme()
-	if err := errors.Join(clientgoscheme.AddToScheme(s), v1alpha1.AddToScheme(s)); err != nil {
-		t.Fatalf("cannot build the scheme: %v", err)
-	}
-	return s
 }
 
 // bundles are made once: nothing in these tests depends on which keys are in them.
@@ -193,25 +183,23 @@ func newAPI(t *testing.T, objs ...client.Object) *writes {
 		}
 		return nil
 	}
-	w.Client = kit.FakeBuilder(newScheme(t)).WithObjects(objs...).
-		WithStatusSubresource(&v1alpha1.TalosCluster{}, &v1alpha1.TalosMachine{}).
-		WithInterceptorFuncs(interceptor.Funcs{
-			Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
-				return write(ctx, "create", c, o, func() error { return c.Create(ctx, o, opts...) })
-			},
-			Update: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.UpdateOption) error {
-				return write(ctx, "update", c, o, func() error { return c.Update(ctx, o, opts...) })
-			},
-			Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, opts ...client.PatchOption) error {
-				return write(ctx, "patch", c, o, func() error { return w.doPatch(o, p, func() error { return c.Patch(ctx, o, p, opts...) }) })
-			},
-			Delete: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
-				return write(ctx, "delete", c, o, func() error { return deleteIf(ctx, c, o, opts...) })
-			},
-			SubResourceUpdate: func(ctx context.Context, c client.Client, sub string, o client.Object, opts ...client.SubResourceUpdateOption) error {
-				return write(ctx, "update-"+sub, c, o, func() error { return c.SubResource(sub).Update(ctx, o, opts...) })
-			},
-		}).Build()
+	w.Client = kit.FakeManagement(t, interceptor.Funcs{
+		Create: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.CreateOption) error {
+			return write(ctx, "create", c, o, func() error { return c.Create(ctx, o, opts...) })
+		},
+		Update: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.UpdateOption) error {
+			return write(ctx, "update", c, o, func() error { return c.Update(ctx, o, opts...) })
+		},
+		Patch: func(ctx context.Context, c client.WithWatch, o client.Object, p client.Patch, opts ...client.PatchOption) error {
+			return write(ctx, "patch", c, o, func() error { return w.doPatch(o, p, func() error { return c.Patch(ctx, o, p, opts...) }) })
+		},
+		Delete: func(ctx context.Context, c client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
+			return write(ctx, "delete", c, o, func() error { return deleteIf(ctx, c, o, opts...) })
+		},
+		SubResourceUpdate: func(ctx context.Context, c client.Client, sub string, o client.Object, opts ...client.SubResourceUpdateOption) error {
+			return write(ctx, "update-"+sub, c, o, func() error { return c.SubResource(sub).Update(ctx, o, opts...) })
+		},
+	}, objs...)
 	return w
 }
 

@@ -101,7 +101,6 @@ type world struct {
 
 	*fakecluster.Cluster
 
-	management      *management
 	hidesTopologies bool
 
 	t     *testing.T
@@ -173,8 +172,7 @@ func newWorld(t *testing.T) *world {
 	w.must(err)
 	w.kinds = apimeta.NewDefaultRESTMapper(nil)
 	w.installKind(vmKind, apimeta.RESTScopeNamespace)
-	w.management = newManagement(t)
-	w.Client = interceptor.NewClient(w.management, interceptor.Funcs{Create: w.intercept, Get: w.read})
+	w.Client = kit.FakeManagement(t, interceptor.Funcs{Create: w.intercept, Get: w.read})
 	w.Cluster = fakecluster.NewDetailed(t, w.bundle.ClusterID(), w.clock)
 	w.KubeletVersion = kubernetesVersion
 	w.Kube.PrependReactor("*", "*", w.answer)
