@@ -6,10 +6,10 @@ SHELL := /bin/bash
 GO            ?= go
 GEN            = $(GO) tool -modfile=hack/tools/controller-gen/go.mod controller-gen
 PROMTOOL       = $(GO) tool -modfile=hack/tools/promtool/go.mod promtool
-LINT           = $(GO) tool -modfile=hack/tools/golangci-lint/go.mod golangci-lint
 ACTIONLINT     = $(GO) tool -modfile=hack/tools/actionlint/go.mod actionlint
-# Uses the build configuration of make build, so that both share the build cache.
+# These use the build configuration of make build, so that they share the build cache.
 RUN            = CGO_ENABLED=0 $(GO) run -trimpath
+LINT           = CGO_ENABLED=0 GOFLAGS="$$($(GO) env GOFLAGS) -trimpath" $(GO) tool -modfile=hack/tools/golangci-lint/go.mod golangci-lint
 # Packages require a semantic version, so a build between releases gets a pre-release version.
 VERSION       ?= $(shell git describe --tags --match 'v*' --dirty 2>/dev/null || echo v0.1.0-0.g$$(git rev-parse --short HEAD 2>/dev/null || echo 0))
 # The registry and organization of the packages and their dependencies. The default is a placeholder.
