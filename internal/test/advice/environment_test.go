@@ -312,6 +312,9 @@ func (s surveys) Open(ctx context.Context, c *v1alpha1.TalosCluster) (survey.Acc
 
 func (a surveyAccess) Machine(address string) survey.Machine { return a.w.API(address, false) }
 
+// Ready replaces a probe that would dial the address of the machine.
+func (surveyAccess) Ready(context.Context, string) connect.Readiness { return connect.Ready }
+
 func (a surveyAccess) Maintenance(address, fingerprint string) survey.Machine {
 	return a.w.MaintenanceAPI(address, fingerprint)
 }
