@@ -35,11 +35,16 @@ func (s *system) boot() {
 		return
 	}
 	staged := s.m.disks.takeStagedUpgrade()
-	if staged != "" || !s.m.disks.installed() {
+	isUnattended := s.activeConfig().UnattendedInstallConfig() != nil
+	if staged != "" || (!s.m.disks.installed() && !isUnattended) {
 		_ = s.seq.run(s.ctx, "", seqInstall, s.installPhases(staged), false)
 		return
 	}
-	_ = s.seq.run(s.ctx, "", seqBoot, s.bootPhases(), false)
+	awaitInstall := nothing
+	if isUnattended {
+		awaitInstall = s.startUnattendedInstall()
+	}
+	_ = s.seq.run(s.ctx, "", seqBoot, s.bootPhases(awaitInstall), false)
 }
 
 func (s *system) initializePhases() []phase {
@@ -206,7 +211,7 @@ func (s *system) installStaged(ctx context.Context, image string) error {
 	return s.runUpgrade(ctx, image)
 }
 
-func (s *system) bootPhases() []phase {
+func (s *system) bootPhases(awaitInstall func(context.Context) error) []phase {
 	return []phase{
 		single("memorySizeCheck", "memorySizeCheck", nothing),
 		single("diskSizeCheck", "diskSizeCheck", nothing),
@@ -217,7 +222,12 @@ func (s *system) bootPhases() []phase {
 			return nil
 		}),
 		single("dbus", "startDBus", nothing),
-		single("ephemeral", "mountEphemeralPartition", s.mountEphemeral),
+		single("ephemeral", "mountEphemeralPartition", func(ctx context.Context) error {
+			if err := awaitInstall(ctx); err != nil {
+				return err
+			}
+			return s.mountEphemeral(ctx)
+		}),
 		single("udevSetup", "writeUdevRules", nothing),
 		single("userDisks", "mountUserDisks", nothing),
 		single("userSetup", "writeUserFiles", nothing),

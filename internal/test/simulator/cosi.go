@@ -24,6 +24,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/resources/kubespan"
 	"github.com/siderolabs/talos/pkg/machinery/resources/network"
 	"github.com/siderolabs/talos/pkg/machinery/resources/perf"
+	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 	"github.com/siderolabs/talos/pkg/machinery/resources/secrets"
 	"github.com/siderolabs/talos/pkg/machinery/resources/security"
 	"github.com/siderolabs/talos/pkg/machinery/resources/v1alpha1"
@@ -54,7 +55,10 @@ var namespaces = map[resource.Namespace]string{
 
 // definitions holds the namespaces and resource definitions. They are the same for every machine, so all share one copy:
 // five hundred machines would otherwise hold seventy thousand of them.
-var definitions = sync.OnceValues(buildDefinitions)
+var (
+	definitions    = sync.OnceValues(func() (*definitionSet, error) { return buildDefinitions() })
+	definitions114 = sync.OnceValues(func() (*definitionSet, error) { return buildDefinitions(&runtime.UnattendedInstallStatus{}) })
+)
 
 type definitionSet struct {
 	meta        state.CoreState
@@ -62,7 +66,7 @@ type definitionSet struct {
 	sensitivity map[string]metaspec.Sensitivity // by lower-case type
 }
 
-func buildDefinitions() (*definitionSet, error) {
+func buildDefinitions(added ...meta.ResourceWithRD) (*definitionSet, error) {
 	ctx := context.Background()
 	d := &definitionSet{
 		meta:        inmem.Build(meta.NamespaceName),
@@ -84,7 +88,7 @@ func buildDefinitions() (*definitionSet, error) {
 	if err := rr.RegisterDefault(ctx); err != nil {
 		return nil, fmt.Errorf("cannot register resource types: %w", err)
 	}
-	for _, r := range resourceTypes() {
+	for _, r := range append(resourceTypes(), added...) {
 		if err := rr.Register(ctx, r); err != nil {
 			return nil, fmt.Errorf("cannot register resource type: %w", err)
 		}

@@ -62,6 +62,7 @@ type Fleet struct {
 	opts      Options
 	log       *slog.Logger
 	defs      *definitionSet
+	defs114   *definitionSet
 	rpcs      *RPCLog
 	discovery *discovery
 	registry  *registries
@@ -88,7 +89,8 @@ type Fleet struct {
 // NewFleet makes a fleet without machines.
 func NewFleet(opts Options) (*Fleet, error) {
 	defs, err := definitions()
-	if err != nil {
+	defs114, err114 := definitions114()
+	if err := errors.Join(err, err114); err != nil {
 		return nil, fmt.Errorf("cannot make fleet: %w", err)
 	}
 	if opts.Scale == 0 {
@@ -107,7 +109,7 @@ func NewFleet(opts Options) (*Fleet, error) {
 		opts.Log = slog.New(slog.DiscardHandler)
 	}
 	f := &Fleet{
-		opts: opts, log: opts.Log, defs: defs, rpcs: newRPCLog(), registry: newRegistries(),
+		opts: opts, log: opts.Log, defs: defs, defs114: defs114, rpcs: newRPCLog(), registry: newRegistries(),
 		byName: map[string]*Machine{}, byIP: map[netip.Addr]*Machine{}, next: opts.Subnet.Masked().Addr(),
 		strays: map[*system][]netip.Prefix{}, planes: map[*system]string{}, clusters: map[string]*workloadCluster{},
 	}

@@ -115,16 +115,18 @@ type system struct {
 }
 
 func newSystem(ctx context.Context, m *Machine, entry bootEntry) *system {
+	defs := m.fleet.defs
+	if atLeast(entry.version, "v1.14") {
+		defs = m.fleet.defs114
+	}
 	s := &system{
 		m:        m,
 		log:      m.log,
-		defs:     m.fleet.defs,
+		defs:     defs,
 		bootID:   uuid.New().String(),
 		bootTime: time.Now(),
 		booted:   entry,
-		cosi: newResources(
-			m.fleet.defs,
-		),
+		cosi:     newResources(defs),
 		events:   newEventRing(),
 		endings:  make(chan ending, 1),
 		dirty:    make(chan struct{}, 1),
