@@ -38,7 +38,7 @@ var classes = map[Class][]string{
 	Advancing: {
 		Bootstrapping, Booting, PreparingRemoval, RemovalResumed, UpdatingManifests, Verifying, Drifted, Staged, NeedsReboot,
 		Upgrading, Rebooting, WaitingForSnapshot, WaitingForReboot, WaitingForMachine, LeavingService, NotReconciled, Teardown, Record,
-		Cordon, Drain, MoveVirtualIP, MoveLeadership, LeaveEtcd, RemoveMember, Reset, DeleteNode, DeleteClaims, Release, Removed,
+		Cordon, Drain, MoveVirtualIP, MoveLeadership, LeaveEtcd, RemoveMember, Reboot, Reset, DeleteNode, DeleteClaims, Release, Removed,
 		OutcomeUnknown, WaitingForAbsence, MachineBusy, WaitingForReset, RestoringEtcd, SavingEtcdData, OperationRunning, "Creating",
 		"Deleting", "SpecDiffers", "Provisioning", "Allowing",
 	},

@@ -16,6 +16,8 @@ const (
 	LeaveEtcd = "LeaveEtcd"
 	// RemoveMember means that the machine's etcd member was removed through another control plane node.
 	RemoveMember = "RemoveMember"
+	// Reboot means that a machine whose installer has not written its disk is rebooting into maintenance mode.
+	Reboot = "Reboot"
 	// Reset means that the machine is being wiped.
 	Reset = "Reset"
 	// DeleteNode means that the machine's Node was deleted.

@@ -87,19 +87,24 @@ func (a *Actor) exposeDiskConfig(ctx context.Context, lock Lock, d step.Act, t T
 	return err
 }
 
-// confirmConfig applies a configuration permanently and reads it back. If c has no configuration, the caller has already read it from disk.
+// confirmConfig saves a configuration under the lock. If c has no configuration, the caller has already read it from disk.
 func (a *Actor) confirmConfig(ctx context.Context, lock Lock, d step.Act, t Target, m TryConfigurer, c Change) error {
 	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil || len(c.Config) == 0 {
 		return err
 	}
-	if err := applyConfig(ctx, t, m, c.Config, talos.NoReboot); err != nil {
+	return saveConfig(ctx, t, m, c.Config)
+}
+
+// saveConfig applies a configuration permanently, without a reboot, and reads it back.
+func saveConfig(ctx context.Context, t Target, m TryConfigurer, config []byte) error {
+	if err := applyConfig(ctx, t, m, config, talos.NoReboot); err != nil {
 		return err
 	}
 	now, err := m.Config(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot verify that %q saved its configuration: %w", t.Name, err)
 	}
-	if disk, known := now.OnDisk(); !known || !bytes.Equal(disk, c.Config) {
+	if disk, known := now.OnDisk(); !known || !bytes.Equal(disk, config) {
 		return fmt.Errorf("cannot confirm the configuration of %q: Talos accepted it but does not report it as persistent", t.Name)
 	}
 	return nil

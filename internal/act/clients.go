@@ -49,7 +49,7 @@ type Machine interface {
 // calls that follow it, even if the address moves to another machine. A step also proves that the machine accepts new connections, which
 // an established connection cannot show after a firewall change.
 type Session interface {
-	TryConfigurer
+	Installer
 	KubeletRestarter
 	Leader
 	Leaver

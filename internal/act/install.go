@@ -1,6 +1,7 @@
 package act
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -42,6 +43,46 @@ func (a *Actor) FirstConfig(ctx context.Context, mg *v1alpha1.TalosMachine, c Cl
 	// Auto is the only mode that the maintenance API of every supported Talos version accepts.
 	t := Target{Name: mg.GetName(), UUID: in.UUID, HardwareAddress: mg.PinnedHardwareAddress()}
 	return in.Screen.HideError(applyConfig(ctx, t, m, in.Config, talos.Auto))
+}
+
+// An Installer is a machine that is installing Talos 1.14 or later. *talos.Client implements it.
+type Installer interface {
+	TryConfigurer
+	Rebooter
+	Status(ctx context.Context) (talos.Status, error)
+}
+
+// CorrectFirstConfig replaces the configuration of a machine that is installing Talos. It needs no lock, because the session proves that
+// the installer has not written the disk in this boot. After that, other volume settings could make the disk unusable.
+func CorrectFirstConfig(ctx context.Context, mg *v1alpha1.TalosMachine, c Clients, in Install) error {
+	m := c.Session(mg.Spec.ForProvider.Address)
+	defer m.Close()
+	status, statusErr := m.Status(ctx)
+	running, err := m.Config(ctx)
+	if err := cmp.Or(statusErr, err); err != nil {
+		return fmt.Errorf("cannot correct the first configuration of %q: %w", mg.GetName(), err)
+	}
+	switch t := (Target{Name: mg.GetName(), UUID: in.UUID, HardwareAddress: mg.PinnedHardwareAddress()}); {
+	case status.Installation != talos.PreparingInstaller:
+		return nil // The change follows the reboot.
+	case machineconfig.SelectSameDisk(running.Active, in.Config):
+		return in.Screen.HideError(saveConfig(ctx, t, m, in.Config))
+	default:
+		return abandonInstallation(ctx, t, m)
+	}
+}
+
+// abandonInstallation reboots a machine into maintenance mode. An attempt that is pulling its installer keeps the disk that it has
+// selected, so it could overwrite that disk after a correction.
+func abandonInstallation(ctx context.Context, t Target, m Rebooter) error {
+	err := verifyIdentity(ctx, t, m)
+	if err == nil {
+		err = m.Reboot(ctx, talos.PowerCycle)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot reboot %q to change its install disk: %w", t.Name, err)
+	}
+	return nil
 }
 
 // reinstall runs FirstConfig under the lock, for a former member of the cluster.

@@ -132,12 +132,21 @@ func observeConfigured(ctx context.Context, id located, role facts.Role, source 
 		s.live = facts.Unknown[facts.Live](status.Why())
 		return s
 	}
-	live.Stage, live.Ready, live.AwaitsNode, live.InstallError = st.Stage, st.Ready, st.AwaitsNode(), st.InstallError
+	setStatus(&live, st)
 	if role == facts.ControlPlane {
 		live.Member = memberOf(s.status)
 	}
 	s.live = facts.Of(live)
 	return s
+}
+
+var installations = map[talos.Installation]facts.Installation{
+	talos.PreparingInstaller: facts.PreparingInstaller, talos.WritingDisk: facts.WritingDisk,
+}
+
+func setStatus(live *facts.Live, s talos.Status) {
+	live.Stage, live.Ready, live.AwaitsNode = s.Stage, s.Ready, s.AwaitsNode()
+	live.Installation, live.InstallError = installations[s.Installation], s.InstallError
 }
 
 // observeEtcd reads the state and the last event of a control plane node's etcd service, and whether it has data. If etcd is running, it

@@ -35,7 +35,7 @@ type Observation struct {
 	Image facts.Known[talos.Image]
 	// HardwareAddresses are the permanent MAC addresses of the machine.
 	HardwareAddresses facts.Known[[]string]
-	// Volumes are the volumes for the status. Disks and Links are read only in maintenance mode.
+	// Volumes are the volumes for the status. Disks and Links are read only in maintenance mode and during an installation.
 	Volumes facts.Known[[]facts.Volume]
 	Disks   facts.Known[Disks]
 	Links   facts.Known[[]talos.Link]
@@ -109,8 +109,10 @@ func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Acce
 	if g.Wait(); err != nil {
 		return Observation{}, err
 	}
-	o.Live.Stage, o.Live.Ready, o.Unmet = status.Stage, status.Ready, status.Unmet
-	o.Live.Member, o.Live.AwaitsNode, o.Live.InstallError = memberOf(o.Etcd), status.AwaitsNode(), status.InstallError
+	if setStatus(&o.Live, status); o.Live.IsInstalling() {
+		o.Disks, o.Links = known(readDisks(ctx, id.talosAPI)), known(id.talosAPI.Links(ctx))
+	}
+	o.Live.Member, o.Unmet = memberOf(o.Etcd), status.Unmet
 	o.Image = s.images.get(m.GetUID(), o.Live, func() (talos.Image, error) { return id.talosAPI.Image(ctx) })
 	o.HardwareAddresses = s.hardwareAddresses.get(m.GetUID(), o.Live, func() ([]string, error) { return id.talosAPI.HardwareAddresses(ctx) })
 	o.Volumes = observeVolumes(ctx, id.talosAPI, m.Spec.ForProvider.Reset.Wipe, o)

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	configpb "github.com/siderolabs/talos/pkg/machinery/api/resource/config"
+	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 	"github.com/siderolabs/talos/pkg/machinery/resources/config"
 	"github.com/siderolabs/talos/pkg/machinery/resources/hardware"
 	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
@@ -485,18 +486,37 @@ func TestVersionInMaintenanceMode(t *testing.T) {
 	}
 }
 
-// TestStatusReportsInstallError covers Talos 1.14, which stays in stage booting while it waits for the install disk.
-func TestStatusReportsInstallError(t *testing.T) {
-	m, c := running(t)
-	install := runtime.NewUnattendedInstallStatus()
-	install.TypedSpec().Error = "no disk matches the selector"
-	m.create(t, install)
-	got, err := c.Status(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := Status{Stage: "booting", Unmet: []string{"services: etcd not running"}, InstallError: "no disk matches the selector"}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("Status(): -want, +got:\n%s", diff)
+// TestStatusReportsInstallation covers Talos 1.14, which installs itself in stage booting.
+func TestStatusReportsInstallation(t *testing.T) {
+	for name, tc := range map[string]struct {
+		phase          runtime.UnattendedInstallPhase
+		cause, process string
+		hasSystemDisk  bool
+		want           Installation
+	}{
+		"Failed":           {phase: runtime.UnattendedInstallPhaseFailed, cause: "not found", want: PreparingInstaller},
+		"Pulling":          {phase: runtime.UnattendedInstallPhaseInstalling, want: PreparingInstaller},
+		"InstallerRuns":    {phase: runtime.UnattendedInstallPhaseInstalling, process: "installer", want: WritingDisk},
+		"InstallerEnded":   {phase: runtime.UnattendedInstallPhaseInstalling, hasSystemDisk: true, want: WritingDisk},
+		"WaitingForReboot": {phase: runtime.UnattendedInstallPhaseWaitingForReboot, want: WritingDisk},
+		"Installed":        {phase: runtime.UnattendedInstallPhaseInstalled, hasSystemDisk: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m, c := running(t)
+			m.unary = func(context.Context, string, any) (any, error) {
+				return &machineapi.ProcessesResponse{
+					Messages: []*machineapi.Process{{Processes: []*machineapi.ProcessInfo{{Command: tc.process}}}},
+				}, nil
+			}
+			install := runtime.NewUnattendedInstallStatus()
+			install.TypedSpec().Phase, install.TypedSpec().Error = tc.phase, tc.cause
+			m.create(t, install)
+			if tc.hasSystemDisk {
+				m.create(t, block.NewSystemDisk(block.NamespaceName, block.SystemDiskID))
+			}
+			if got, err := c.Status(t.Context()); err != nil || got.Installation != tc.want || got.InstallError != tc.cause {
+				t.Errorf("Status() = %+v, %v, want installation %d with error %q", got, err, tc.want, tc.cause)
+			}
+		})
 	}
 }

@@ -34,8 +34,9 @@ type Status struct {
 	// Ready is the readiness that Talos reports. It is meaningful only in the booting and running stages, and true in all others.
 	Ready bool
 	// Unmet lists the unmet readiness conditions, as "name: reason".
-	Unmet []string
-	// InstallError is the error that keeps Talos 1.14 or later from installing, such as a missing disk, or empty.
+	Unmet        []string
+	Installation Installation
+	// InstallError is the error of a failed attempt of that installation. It is empty during the next attempt.
 	InstallError string
 }
 
@@ -78,23 +79,12 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 			return out, err
 		}
 		out = statusOf(r)
-		if stage := r.TypedSpec().Stage; stage == runtime.MachineStageBooting || stage == runtime.MachineStageInstalling {
-			out.InstallError = installError(ctx, n)
+		if stage := r.TypedSpec().Stage; stage != runtime.MachineStageBooting && stage != runtime.MachineStageRebooting {
+			return out, nil
 		}
-		return out, nil
+		out.Installation, out.InstallError, err = readInstallation(ctx, n)
+		return out, err
 	})
-}
-
-// installError reads the error of an unattended install. A failed read is ignored: Talos before 1.14 does not have the resource, and
-// the result is only displayed.
-func installError(ctx context.Context, n *conn) string {
-	r, err := getResource[*runtime.UnattendedInstallStatus](
-		ctx, n, runtime.NamespaceName, runtime.UnattendedInstallStatusType, runtime.UnattendedInstallStatusID,
-	)
-	if err != nil {
-		return ""
-	}
-	return normalizeMessage(redactSecrets(r.TypedSpec().Error))
 }
 
 func statusOf(r *runtime.MachineStatus) Status {

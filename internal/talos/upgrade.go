@@ -65,15 +65,14 @@ func (c *Client) InstallTalos(ctx context.Context, image string) error {
 
 // InstallerRuns reports whether an installer is running on the machine, including one that another client started.
 func (c *Client) InstallerRuns(ctx context.Context) (bool, error) {
-	return read(ctx, c, "list the processes", func(ctx context.Context, n *conn) (runs bool, _ error) {
-		m, err := singleMessage(n.machine.Processes(ctx, &emptypb.Empty{}))
-		if err != nil {
-			return runs, err
-		}
-		return slices.ContainsFunc(m.GetProcesses(), func(p *machineapi.ProcessInfo) bool {
-			return p.GetCommand() == "installer" || strings.HasSuffix(p.GetExecutable(), "/installer") // Either field may be empty.
-		}), nil
-	})
+	return read(ctx, c, "list the processes", installerRuns)
+}
+
+func installerRuns(ctx context.Context, n *conn) (bool, error) {
+	m, err := singleMessage(n.machine.Processes(ctx, &emptypb.Empty{}))
+	return slices.ContainsFunc(m.GetProcesses(), func(p *machineapi.ProcessInfo) bool {
+		return p.GetCommand() == "installer" || strings.HasSuffix(p.GetExecutable(), "/installer") // Either field may be empty.
+	}), err
 }
 
 // exitCodes describes the exit codes of the installer. Up to Talos 1.13, every failure has exit code 1.

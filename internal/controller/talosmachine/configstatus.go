@@ -91,7 +91,7 @@ func (e *external) markConfig(mg *v1alpha1.TalosMachine, unfinished bool) {
 	if s == configure.InSync && !unfinished {
 		mg.Status.AtProvider.Config.APIServer = e.observed.drift.APIServer
 	}
-	if v.status == corev1.ConditionTrue && status.IsBeforeFirstBoot(mg) {
+	if e.observed.Live.IsInstalling() || (v.status == corev1.ConditionTrue && status.IsBeforeFirstBoot(mg)) {
 		status.MarkNotInstalled(mg)
 		return
 	}

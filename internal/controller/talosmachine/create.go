@@ -79,9 +79,39 @@ func (e *external) install(ctx context.Context, mg *v1alpha1.TalosMachine) error
 	return nil
 }
 
+// correctInstall sends the first configuration again. The installer of Talos 1.14 retries with the active configuration, and never
+// returns to maintenance mode.
+func (e *external) correctInstall(ctx context.Context, mg *v1alpha1.TalosMachine) error {
+	e.requeueAfterWait(mg)
+	f, err := e.surveyCluster(ctx, mg)
+	if err != nil {
+		return err
+	}
+	switch d := rejoin.Correct(f, idOf(mg)).(type) {
+	case step.Refuse:
+		return d.Refusal
+	case step.Wait:
+		status.SetCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, xpv2.ConditionReason(d.Reason), d.Message)
+		return nil
+	case step.Done:
+		return nil
+	case step.Act:
+	}
+	in, err := e.firstConfig(ctx, mg, f)
+	if markError(mg, err); err != nil {
+		return err
+	}
+	if err := act.CorrectFirstConfig(ctx, mg, e.clients, in); err != nil {
+		return err
+	}
+	status.RecordInstall(mg, facts.Install{Phase: facts.Installing, Since: e.marker.clock.Now()})
+	e.requeueSoon(mg)
+	return nil
+}
+
 // firstConfig renders the first configuration, after the checks for sending it have passed. surveyed holds the state of etcd.
 func (e *external) firstConfig(ctx context.Context, mg *v1alpha1.TalosMachine, surveyed facts.Cluster) (act.Install, error) {
-	if e.clients == nil || e.observed.Live.Mode != facts.Maintenance {
+	if e.clients == nil || (e.observed.Live.Mode != facts.Maintenance && !e.observed.Live.IsInstalling()) {
 		return act.Install{}, errors.New("cannot confirm that the machine is in maintenance mode")
 	}
 	if err := e.checkMayConfigure(ctx, mg); err != nil {

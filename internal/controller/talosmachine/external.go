@@ -101,6 +101,8 @@ func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (_ man
 			errors.Is(err, drift.ErrNoMemory) {
 			err = nil
 		}
+	case actionCorrectInstall:
+		err = e.correctInstall(ctx, mg)
 	case actionRejoin:
 		err = e.run(ctx, mg, e.newWork(mg, purposeRejoin), rejoinWorkflow{e, mg})
 	case actionPullImages:

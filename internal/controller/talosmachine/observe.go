@@ -32,6 +32,8 @@ type action int
 const (
 	noAction action = iota
 	actionInstall
+	// actionCorrectInstall sends the first configuration again, to a machine that is still installing Talos.
+	actionCorrectInstall
 	actionRejoin
 	actionPullImages
 	actionReconfigure
@@ -337,6 +339,10 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 // nextChange returns the action for a configured machine that was compared with its spec.
 func (o *observation) nextChange() action {
 	switch state := configure.Verdict(o.drift.Config); {
+	case o.Live.Installation == facts.PreparingInstaller && state == configure.Drifted:
+		return actionCorrectInstall
+	case o.Live.IsInstalling() && !o.locked: // Other changes follow the reboot. The lock of a reinstall must be renewed until then.
+		return noAction
 	case o.drift.Images != nil && !o.drift.Config.PrecedesPull():
 		return actionPullImages
 	case o.unfinished || (state != configure.InSync && state != configure.Unknown):

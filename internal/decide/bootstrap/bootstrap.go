@@ -62,7 +62,7 @@ func checkControlPlane(f facts.Cluster, m facts.Machine) step.Decision {
 		return step.Refuse{Refusal: refusal}
 	}
 	live, reachable := m.Live.Get()
-	if reachable && !etcd.MayHaveData(live) {
+	if reachable && !etcd.MayHaveData(live) && !live.IsInstalling() { // The etcd version of an installing machine is unknown.
 		return nil
 	}
 	// The control plane blocks Bootstrap. The rest only selects the message.

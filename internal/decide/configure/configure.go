@@ -117,6 +117,9 @@ func (h change) next() step.Decision {
 	if !h.Reachable {
 		return h.waitForUnreachable()
 	}
+	if h.Live.IsInstalling() {
+		return h.WaitUntilStable()
+	}
 	if h.c.IsUpgrade() && h.verdict() != Unknown {
 		return h.nextForUpgrade()
 	}

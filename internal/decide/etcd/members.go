@@ -202,11 +202,11 @@ func HasStarted(f facts.Cluster) bool {
 	})
 }
 
-// MayHaveData reports whether a control plane may have etcd data. It is false only in maintenance mode, or if the etcd service is in
-// state Preparing with an empty data directory. The state alone is not enough, because a service with data is also in state Preparing
+// MayHaveData reports whether a control plane may have etcd data. It is false only before Talos is installed, or if the etcd service is
+// in state Preparing with an empty data directory. The state alone is not enough, because a service with data is also in state Preparing
 // after each boot and while it pulls its image.
 func MayHaveData(l facts.Live) bool {
-	if l.Mode == facts.Maintenance {
+	if l.Mode == facts.Maintenance || l.IsInstalling() {
 		return false
 	}
 	return !facts.Is(l.EtcdService, "Preparing") || !facts.Is(l.EtcdData, false)

@@ -261,7 +261,8 @@ type Live struct {
 	BootedAt Known[time.Time]
 	// EtcdLastEvent is the last event of the etcd service, or empty. It is only displayed and never affects a decision.
 	EtcdLastEvent string
-	// InstallError is the error that keeps Talos 1.14 or later from installing, or empty. It is only displayed.
+	Installation  Installation
+	// InstallError is the error of a failed attempt of that installation, or empty. It is only displayed.
 	InstallError string
 	// Checkpoint is read from control planes only. It is empty if the machine has none.
 	Checkpoint Known[string]

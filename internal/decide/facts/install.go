@@ -25,7 +25,7 @@ const (
 )
 
 // Install is the progress of an install. The zero value means that no install is in progress.
-// It selects messages only, and never allows a step.
+// It selects messages, and shows that a recorded version may be that of a boot medium. It never allows a step.
 type Install struct {
 	Phase InstallPhase
 	// Since is when the phase was first observed.
@@ -33,3 +33,21 @@ type Install struct {
 	// Restarts is how often the machine has returned to an earlier phase.
 	Restarts int
 }
+
+// PrecedesFirstBoot reports whether the machine has not yet booted from its disk with its first configuration.
+func (i Install) PrecedesFirstBoot() bool {
+	return i.Phase == Starting || i.Phase == Installing || i.Phase == Rebooting
+}
+
+// An Installation is the state that Talos 1.14 or later reports while it installs itself in stage booting, or zero.
+type Installation int
+
+const (
+	// PreparingInstaller means that nothing was written yet. The configuration is only in memory, so a reboot discards it.
+	PreparingInstaller Installation = 1 + iota
+	// WritingDisk means that the installer is running or has finished.
+	WritingDisk
+)
+
+// IsInstalling reports whether a configured machine still runs its boot medium. It then has no etcd member and no pods.
+func (l Live) IsInstalling() bool { return l.Installation != 0 }

@@ -1,6 +1,6 @@
 // Package install tracks a machine from its first configuration until it has joined the cluster, and decides whether a phase is overdue.
 // During these minutes the machine is often unreachable and has no etcd service, which would indicate a failure at any other time.
-// The results select messages only. They must never allow a step.
+// The results must never allow a step.
 package install
 
 import (
@@ -46,7 +46,8 @@ func phaseOf(f facts.Cluster, m facts.Machine) facts.InstallPhase {
 	before := m.Install.Phase
 	live, reachable := m.Live.Get()
 	switch {
-	case live.Stage == stageInstalling && (before != "" || m.Joined == ""): // A staged upgrade of a member has the same stage.
+	case live.IsInstalling() && live.Stage == stageBooting,
+		live.Stage == stageInstalling && (before != "" || m.Joined == ""): // A staged upgrade of a member has the same stage.
 		return facts.Installing
 	case before == "" || live.Mode == facts.Maintenance:
 		return before

@@ -19,9 +19,11 @@ const (
 
 // The advice for the installer must not include a reboot, which would interrupt an installer that is only slow.
 const (
-	installerAdvice = "Check its console for installer errors, and correct the cause"
-	bootAdvice      = "Check its console for boot or network errors, correct the cause, and power-cycle it"
-	serviceAdvice   = "Check talosctl services and talosctl dmesg for that machine, and correct the cause"
+	installerAdvice  = "Check its console for installer errors, and correct the cause"
+	correctionAdvice = "Correct its installer, its install disk or its registry settings in the spec, or check its console. The " +
+		"installer uses a corrected spec in its next attempt"
+	bootAdvice    = "Check its console for boot or network errors, correct the cause, and power-cycle it"
+	serviceAdvice = "Check talosctl services and talosctl dmesg for that machine, and correct the cause"
 )
 
 // phases holds the description of each phase, its time limit (zero for none), and the advice after that limit.
@@ -59,8 +61,12 @@ func Check(f facts.Cluster, m facts.Machine) Report {
 		return Report{}
 	}
 	r := Report{Phase: now.Phase, Text: phase.activity}
-	if live, _ := m.Live.Get(); live.InstallError != "" {
+	live, _ := m.Live.Get()
+	if live.InstallError != "" {
 		r.Text += fmt.Sprintf(" (the installer reports: %s)", live.InstallError)
+	}
+	if live.IsInstalling() {
+		phase.advice = correctionAdvice
 	}
 	switch {
 	case phase.limit == 0:

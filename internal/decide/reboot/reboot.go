@@ -11,6 +11,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
+	"github.com/maesh/provider-ichor/internal/decide/install"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
@@ -74,6 +75,9 @@ func (r Reboot) WaitUntilStable() step.Decision {
 		return r.Wait(reasons.WaitingForReboot, "%s is in stage %q. Waiting until it has booted, which can take 30 minutes if its pods do not "+
 			"terminate. If it takes longer, check its console and power-cycle it", r.Machine.Name, r.Live.Stage)
 	}
+	if r.Live.IsInstalling() {
+		return r.waitForInstaller()
+	}
 	if r.Busy() {
 		return r.Wait(reasons.WaitingForReboot, "%s is in stage %q. Waiting until that stage ends. If the machine hangs, check its console",
 			r.Machine.Name, r.Live.Stage)
@@ -82,6 +86,16 @@ func (r Reboot) WaitUntilStable() step.Decision {
 		return r.Wait(reasons.ClusterTransitioning, "Cluster %s", etcd.EvenCountMessage(r.Cluster.Name, n))
 	}
 	return nil
+}
+
+// waitForInstaller releases the lock once the installation is overdue, because Talos retries a failed installer indefinitely.
+func (r Reboot) waitForInstaller() step.Decision {
+	report := install.Check(r.Cluster, r.Machine)
+	w := step.Wait{Reason: reasons.WaitingForReboot, Message: r.Machine.Name + " " + report.Text}
+	if report.Stalled {
+		w.Lock = step.ReleaseLock
+	}
+	return w
 }
 
 func (r Reboot) checkGuards() step.Decision {

@@ -7,6 +7,8 @@
 //	                 run the guards, remove its dead member, install, and release the lock when it is a voter again
 //	etcd data lost   the same, but without the lock, because no member can be queried; Bootstrap is never resent
 //
+// A machine that is installing Talos 1.14 can also receive its first configuration again.
+//
 // The Node is kept, because deleting it would lose its labels. The UUID is unchanged, so the kubelet adopts the Node, terminates the pods
 // that no longer exist and starts the assigned pods. Kubernetes detaches the old volumes.
 package rejoin

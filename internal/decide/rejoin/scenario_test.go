@@ -22,8 +22,11 @@ func TestScenarios(t *testing.T) {
 		if d.Cmd == "note" {
 			return fmt.Sprintf("%q\n", JoinedValue(m))
 		}
-		lost := Lost(f, target)
-		switch d := Next(f, target).(type) {
+		lost, decide := Lost(f, target), Next
+		if d.Cmd == "correct" {
+			decide = Correct
+		}
+		switch d := decide(f, target).(type) {
 		case step.Act:
 			if err := d.Permit.Check(target, d.Step, f.TakenAt); err != nil {
 				t.Errorf("the permit is not good: %v", err)

@@ -5,16 +5,20 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
 type input = fixture.Input[struct{}]
+
+func isAct(d step.Decision) bool { _, ok := d.(step.Act); return ok }
 
 // TestUnknown checks that an unknown fact never allows a step and never counts as success.
 func TestUnknown(t *testing.T) {
 	fixture.UnknownProperty[struct{}]{
 		Decisions: map[string]func(input) fixture.Result{
 			"Next":          func(in input) fixture.Result { return fixture.Decided(Next(in.Cluster, in.Target)) },
+			"Correct":       func(in input) fixture.Result { return fixture.AllowedIf(isAct(Correct(in.Cluster, in.Target))) },
 			"CheckVolumes":  func(in input) fixture.Result { return fixture.AllowedIf(CheckVolumes(in.Cluster, in.Machine()) == nil) },
 			"AwaitsRestore": func(in input) fixture.Result { return fixture.AllowedIf(AwaitsRestore(in.Cluster, in.Machine())) },
 		},

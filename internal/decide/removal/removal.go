@@ -175,6 +175,7 @@ func (r removal) start() step.Decision {
 		r.checkWorkloads,
 		r.waitForChecks,
 		r.waitForAPIServer,
+		r.awaitInstaller,
 		r.record,
 		r.drainNode,
 		r.waitIfHeld,
@@ -356,7 +357,7 @@ func (r removal) finish() step.Decision {
 	case r.Busy():
 		return r.waitForStage(reasons.MachineBusy)
 	}
-	return step.First(r.checkVolumes, r.keepLocalVolumes, r.awaitOtherControlPlanes, r.reset)
+	return step.First(r.awaitInstaller, r.checkVolumes, r.keepLocalVolumes, r.awaitOtherControlPlanes, r.reset)
 }
 
 // keptOutMessage explains why the machine is kept out of etcd and gives the next step, after a prefix. It is empty for other machines.

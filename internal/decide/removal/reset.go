@@ -10,10 +10,18 @@ import (
 // checkVolumes refuses a reset that would destroy unlisted data or that Talos would reject. A machine that is unreachable is checked when
 // it returns, and one that is shutting down has already closed its volumes.
 func (r removal) checkVolumes() step.Decision {
-	if r.Live.Mode != facts.Configured || r.Busy() || r.hasGivenUp() {
+	if r.Live.Mode != facts.Configured || r.Live.IsInstalling() || r.Busy() || r.hasGivenUp() {
 		return nil
 	}
 	return step.RefuseIf(volume.CheckReset(r.Machine))
+}
+
+// awaitInstaller waits for an installer that is writing the disk. An interruption could leave a disk that does not boot.
+func (r removal) awaitInstaller() step.Decision {
+	if r.Live.Installation != facts.WritingDisk {
+		return nil
+	}
+	return r.Wait(reasons.MachineBusy, "%s is installing Talos. Resumes automatically when the installer has finished", r.Machine.Name)
 }
 
 // awaitOtherControlPlanes delays the reset of a control plane that has lent the lock while another one is disrupted. A failed reset would
@@ -45,6 +53,11 @@ func (r removal) reset() step.Decision {
 	case r.hasRebootedSinceReset():
 		return withRecord(r.actIrreversibly(step.Record, "Recording that %s will be reset again%s: it still has its configuration after a "+
 			"reboot, so the last reset did not wipe it", r.Machine.Name, r.resetNote), r.resetRecord())
+	}
+	if r.Live.IsInstalling() { // Talos cannot reset a machine without volumes. The reboot counts as the reset.
+		a := r.actIrreversibly(step.Reboot, "Rebooting %s into maintenance mode, because Talos is not installed on it", r.Machine.Name)
+		a.PowerCycle = true
+		return a
 	}
 	if r.Machine.Record.Resets > 1 {
 		return r.actIrreversibly(step.Reset,

@@ -206,7 +206,7 @@ func (r Restore) checkControlPlane(f facts.Cluster, m facts.Machine) *guard.Refu
 
 func isConfigured(m facts.Machine) bool {
 	live, _ := m.Live.Get()
-	return live.Mode == facts.Configured
+	return live.Mode == facts.Configured && !live.IsInstalling()
 }
 
 // Next returns the next step of the restore. The step names its target machine.

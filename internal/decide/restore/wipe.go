@@ -80,9 +80,9 @@ func (r Restore) wipe(f facts.Cluster, m facts.Machine) step.Decision {
 		m.Name, state)
 }
 
-// isEmpty reports whether a control plane has no etcd data after its wipe, or is in maintenance mode.
+// isEmpty reports whether a control plane has no etcd data after its wipe, or is in maintenance mode or installing Talos.
 func (r Restore) isEmpty(t step.Target) bool {
 	wipeBoot, boot := r.Wiped[t.Machine.ID], t.Live.BootID
 	wiped := wipeBoot != "" && boot.IsKnown() && !facts.Is(boot, wipeBoot)
-	return t.Reachable && !etcd.MayHaveData(t.Live) && (wiped || t.Live.Mode == facts.Maintenance)
+	return t.Reachable && !etcd.MayHaveData(t.Live) && (wiped || t.Live.Mode == facts.Maintenance || t.Live.IsInstalling())
 }

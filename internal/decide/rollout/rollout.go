@@ -205,7 +205,7 @@ func (r *candidate) isAvailable(o *facts.Machine) bool {
 		return !o.Config.Unreachable // Ignore the Node: among dozens of workers, some kubelet is always restarting.
 	}
 	live, reachable := o.Live.Get()
-	return reachable && live.Mode == facts.Configured && guard.Identity(r.Cluster, o.ID) == nil
+	return reachable && live.Mode == facts.Configured && !live.IsInstalling() && guard.Identity(r.Cluster, o.ID) == nil
 }
 
 // compare sorts two machines in rollout order. A machine that has received a change is first, even if etcd leadership has moved or

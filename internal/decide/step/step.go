@@ -60,7 +60,7 @@ const (
 	// RecordBoot records the boot ID of the machine before an operation reboots it or shuts it down.
 	RecordBoot Step = "Note"
 	// Reboot restarts the machine.
-	Reboot Step = "Reboot"
+	Reboot Step = reasons.Reboot
 	// Defragment releases the unused disk space of the machine's etcd member.
 	Defragment Step = "Defragment"
 	// Rotate records the next phase of a CA rotation for all machines.

@@ -36,10 +36,13 @@ func Observed(machines []facts.Machine, previous []string) (talos, kubernetes []
 	return slices.Compact(talos), slices.Compact(kubernetes)
 }
 
-// talosVersion returns the version that a cluster member runs. A machine that was not queried counts with its last known version.
+// talosVersion returns the version that a cluster member runs. A machine that was not queried counts with its last known version. A new
+// machine does not count while that version may be the one of its boot medium.
 func talosVersion(m facts.Machine, node facts.Node) string {
 	live, responded := m.Live.Get()
 	switch {
+	case live.IsInstalling(), m.Install.PrecedesFirstBoot(), m.Install.Phase == facts.WaitingForBootstrap && !responded:
+		return ""
 	case responded && live.Mode == facts.Configured:
 		version, _ := live.TalosVersion.Get()
 		return cmp.Or(version, m.LastVersion)

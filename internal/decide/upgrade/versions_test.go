@@ -43,6 +43,7 @@ func TestVersionRules(t *testing.T) {
 	unreachable := []facts.Machine{
 		{Approved: true, LastVersion: older},
 		{LastVersion: newer},
+		{Approved: true, LastVersion: newer, Install: facts.Install{Phase: facts.Rebooting}}, // It has reported its boot medium.
 	}
 	out := []facts.Machine{{Approved: true, OutOfService: true, LastVersion: older}}
 	for name, tc := range map[string]struct{ got, want string }{

@@ -197,7 +197,9 @@ func (c *comparison) run(ctx context.Context) (err error) {
 	if c.running, err = machineconfig.Parse(c.actual.Active); err != nil {
 		return fmt.Errorf("cannot compare the running configuration: %w", err)
 	}
-	c.result.APIServer = c.running.APIServerVersion()
+	if c.result.APIServer = c.running.APIServerVersion(); c.Live.IsInstalling() {
+		return c.compareFirstConfig(ctx)
+	}
 	if c.result.Contract = facts.Of(""); c.Access.Bundle().Contract() == "" {
 		return c.findContract(ctx)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
@@ -36,6 +37,26 @@ func (s Subject) FirstConfig(ctx context.Context) (config *machineconfig.Config,
 		err = s.checkPeerKeys(ctx, s.servers, config, nil)
 	}
 	return config, screen, screen.HideError(cmp.Or(err, s.checkFirstImage(in, config), s.checkStorage(config), s.checkLinks(config)))
+}
+
+// compareFirstConfig compares a machine that is installing Talos with the first configuration that it would receive now, including the
+// installer image. It plans no upgrade, because the machine reports the version and the schematic of its boot medium.
+func (c *comparison) compareFirstConfig(ctx context.Context) error {
+	medium, _ := c.Live.TalosVersion.Get()
+	in, err := c.WithPeers(c.Facts).input(ctx, medium, nil)
+	if err != nil {
+		return err
+	}
+	c.result.Screen = c.screen(in)
+	desired, err := c.render(in)
+	if err != nil {
+		return err
+	}
+	difference := c.result.Screen.Compare(desired, c.running)
+	isEqual := facts.Of(difference.Equal && desired.InstallImage == c.running.InstallImage)
+	c.result.Config.Active, c.result.Config.Persistent, c.result.Config.NeedsReboot = isEqual, isEqual, facts.Of(false)
+	c.result.Diff = facts.Of(difference.Explained())
+	return nil
 }
 
 // NewMember describes the etcd member that a machine runs after its first configuration.

@@ -18,10 +18,10 @@ func (s Subject) installer() installer.Spec {
 	return spec.Installer(s.Cluster, s.Machine, s.Access.ImageFactory())
 }
 
-// isInstalled reports whether Talos is on a disk. If the disks are unknown, checkStorage refuses a first configuration.
+// isInstalled reports whether the machine runs Talos from a disk. If the disks are unknown, checkStorage refuses a first configuration.
 func (s Subject) isInstalled() bool {
 	disks, _ := s.Disks.Get()
-	return s.Live.Mode == facts.Configured || disks.System != ""
+	return !s.Live.IsInstalling() && (s.Live.Mode == facts.Configured || disks.System != "")
 }
 
 func (s Subject) runningImage() installer.Running {

@@ -42,6 +42,21 @@ func (c *Config) InstallDisk() (InstallDisk, error) {
 	return diskAt(typed.Machine().Install().Disk()), nil
 }
 
+// SelectSameDisk reports whether two configurations are known to select the same install disk.
+func SelectSameDisk(a, b []byte) bool {
+	var disks [2]InstallDisk
+	for i, data := range [][]byte{a, b} {
+		c, err := Parse(data)
+		if err == nil {
+			disks[i], err = c.InstallDisk()
+		}
+		if err != nil {
+			return false
+		}
+	}
+	return disks[0] == disks[1]
+}
+
 // The expressions that select a disk by its device path, and by a link in /dev/disk.
 const (
 	matchDevice  = "disk.dev_path == %q"

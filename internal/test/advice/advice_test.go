@@ -82,6 +82,7 @@ var all = [][]story{
 	volumeStories,
 	imageStories,
 	installedStories,
+	unattendedStories,
 	selfManagedStories,
 	settingStories,
 	migrationStories,

@@ -29,7 +29,7 @@ var reads = []row{
 	{rpc + "EtcdSnapshot", []string{"internal/talos.Client.Snapshot"}},
 	{rpc + "EtcdStatus", []string{"internal/talos.Client.EtcdStatus"}},
 	{rpc + "List", []string{"internal/talos.Client.HasEtcdData"}},
-	{rpc + "Processes", []string{"internal/talos.Client.InstallerRuns"}},
+	{rpc + "Processes", []string{"internal/talos.installerRuns"}},
 	{rpc + "Read", []string{"internal/talos.Client.readFile", "internal/talos.Client.EtcdDatabase"}},
 	{rpc + "ServiceList", []string{"internal/talos.Client.EtcdService"}},
 	{rpc + "Version", []string{"internal/talos.Client.Version"}},
@@ -69,7 +69,7 @@ var steps = []row{
 	{"internal/act.Leader.ForfeitLeadership", []string{"internal/act.Actor.moveLeadership"}},
 	{"internal/act.Leaver.LeaveEtcd", []string{"internal/act.Actor.leaveEtcd"}},
 	{"internal/act.MemberRemover.RemoveMember", []string{"internal/act.Actor.removeThrough"}},
-	{"internal/act.Rebooter.Reboot", []string{"internal/act.Actor.reboot"}},
+	{"internal/act.Rebooter.Reboot", []string{"internal/act.Actor.reboot", "internal/act.abandonInstallation"}},
 	{"internal/act.Defragmenter.Defragment", []string{"internal/act.Actor.defragment"}},
 	{"internal/act.PowerController.Rollback", []string{"internal/act.Actor.rollback"}},
 	{"internal/act.PowerController.Shutdown", []string{"internal/act.Actor.shutdown"}},
@@ -83,8 +83,10 @@ var steps = []row{
 	// A configuration disturbs nothing on a blank machine: the first one needs no lock.
 	{
 		"internal/act.applyConfig",
-		[]string{"internal/act.Actor.FirstConfig", "internal/act.Actor.confirmConfig", "internal/act.Actor.stageConfig"},
+		[]string{"internal/act.Actor.FirstConfig", "internal/act.saveConfig", "internal/act.Actor.stageConfig"},
 	},
+	{"internal/act.abandonInstallation", []string{"internal/act.CorrectFirstConfig"}},
+	{"internal/act.saveConfig", []string{"internal/act.CorrectFirstConfig", "internal/act.Actor.confirmConfig"}},
 	{"internal/act.Actor.tryConfig", []string{"internal/act.Actor.sendChange"}},
 	{"internal/act.Actor.confirmConfig", []string{"internal/act.Actor.changeConfig", "internal/act.Actor.confirm"}},
 	{"internal/act.Actor.stageConfig", []string{"internal/act.Actor.sendChange", "internal/act.Actor.exposeDiskConfig"}},
@@ -170,6 +172,7 @@ var outside = []row{
 	// Four calls need no lock because they disrupt nothing: the first configuration, image pulls, etcd snapshots and checkpoints.
 	{"internal/act.WriteCheckpoint", []string{"internal/controller/taloscluster.external.checkpointTask"}},
 	{"internal/act.Actor.FirstConfig", []string{"internal/controller/talosmachine.external.install", "internal/act.Actor.reinstall"}},
+	{"internal/act.CorrectFirstConfig", []string{"internal/controller/talosmachine.external.correctInstall"}},
 	{"internal/act.Actor.FetchImages", []string{"internal/controller/talosmachine.external.fetchImages"}},
 	{
 		"internal/act.Machine.Snapshot",

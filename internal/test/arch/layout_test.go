@@ -79,7 +79,10 @@ var layout = map[string]layer{
 		"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/gate",
 	}},
 	"internal/decide/reboot": {
-		imports: []string{"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/step"},
+		imports: []string{
+			"apis/reasons", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/install",
+			"internal/decide/step",
+		},
 	},
 	"internal/decide/step": {
 		imports: []string{

@@ -13,6 +13,7 @@ var provers = map[string]bool{
 	"internal/decide/step.Permit.Check":      true,
 	// Their callers demand the rest, where it is needed at all.
 	"internal/act.verifyIdentity internal/act.WriteCheckpoint":        true,
+	"internal/act.verifyIdentity internal/act.abandonInstallation":    true,
 	"internal/act.verifyIdentity internal/act.applyConfig":            true,
 	"internal/act.verifyIdentity internal/act.Actor.startInstallCall": true,
 }

@@ -109,6 +109,9 @@ func (a API) read(op string) (s kit.State, err error) {
 		if (op == "EtcdStatus" || op == "EtcdMembers") && !m.servesEtcd() {
 			return a.fail(op, talos.Other, "etcd does not run")
 		}
+		if op == "EtcdService" && m.runsMedium {
+			return a.fail(op, talos.NotFound, "the machine has no etcd service yet")
+		}
 		s = kit.State{
 			UUID: m.UUID, HardwareAddresses: m.HardwareAddresses, BootID: m.bootID(), Nodename: m.Hostname(), Version: m.Talos,
 			Image: m.image(), BootTime: m.bootTime, Checkpoint: m.checkpoint,
@@ -160,7 +163,7 @@ func (a API) ApplyConfig(_ context.Context, data []byte, mode talos.Mode) error 
 			return
 		}
 		if m.Active == nil {
-			m.Stage = Booting
+			m.Stage, m.runsMedium = Booting, m.Installer != nil && m.SystemDisk == ""
 		}
 		m.Active, m.Persistent = data, data
 		if m.cluster.OnConfig != nil && mode == talos.NoReboot {
@@ -227,8 +230,13 @@ func (a API) ForfeitLeadership(context.Context) error {
 func (a API) LeaveEtcd(ctx context.Context) error {
 	m, c := a.m, a.m.cluster
 	c.Lock()
-	m.Leaves++
+	m.Leaves, m.OpenLeaves = m.Leaves+1, m.OpenLeaves+1
 	c.Unlock()
+	defer func() {
+		c.Lock()
+		defer c.Unlock()
+		m.OpenLeaves--
+	}()
 	if m.LeaveHangs {
 		<-m.Leaving
 	} else if m.Leaving != nil {

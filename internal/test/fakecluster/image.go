@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"regexp"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -51,4 +52,22 @@ func (a API) DefaultBootEntry(context.Context) (entry string, err error) {
 		entry = "Talos-" + m.Talos + ".efi"
 	}
 	return entry, a.reach("DefaultBootEntry")
+}
+
+// advanceInstaller runs the installer once, or ends the boot from the medium. Without a system disk, a reboot loses the configuration.
+func (m *Machine) advanceInstaller() {
+	switch {
+	case m.Stage == Booting && m.SystemDisk != "":
+		m.Stage = Rebooting
+	case m.Stage == Booting:
+		if m.installError = m.Installer(m.Parsed()); m.installError == nil {
+			image := m.Parsed().InstallImage
+			m.SystemDisk, m.Next = systemDisk, image[strings.LastIndex(image, ":")+1:]
+		}
+	case m.SystemDisk == "":
+		m.runsMedium, m.Stage, m.Active, m.Persistent, m.Boots = false, Maintenance, nil, nil, m.Boots+1
+	default:
+		m.runsMedium = false
+		m.boot()
+	}
 }

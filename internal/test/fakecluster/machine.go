@@ -59,6 +59,12 @@ type Machine struct {
 	Unused             int64  // bytes of the database, in addition to 1000 bytes in use
 	Snapshot           string // the uploaded etcd snapshot
 	Questions, Leaves  int    // the number of completed reads, and of started LeaveEtcd calls
+	OpenLeaves         int    // the number of LeaveEtcd calls that have not returned
+
+	// Installer, if set, runs in stage Booting after a first configuration, as in Talos 1.14. It is repeated until it returns no error.
+	Installer    func(*machineconfig.Config) error
+	runsMedium   bool // whether the machine is configured, and has not rebooted since Installer started
+	installError error
 
 	// Faults of the Talos API.
 	Unreachable    bool
@@ -192,6 +198,10 @@ func (m *Machine) advance() {
 		m.goBack()
 	}
 	if m.Down != "" || m.Stage == m.StuckIn {
+		return
+	}
+	if m.runsMedium {
+		m.advanceInstaller()
 		return
 	}
 	switch m.Stage {

@@ -14,6 +14,14 @@ var nodes = corev1.SchemeGroupVersion.WithResource("nodes")
 // status returns the machine's MachineStatus. As in Talos, a machine is not ready while its Node is not.
 func (m *Machine) status() talos.Status {
 	s := talos.Status{Stage: m.Stage}
+	switch {
+	case m.runsMedium && m.SystemDisk != "":
+		s.Installation = talos.WritingDisk
+	case m.runsMedium && m.installError != nil:
+		s.Installation, s.InstallError = talos.PreparingInstaller, m.installError.Error()
+	case m.runsMedium:
+		s.Installation = talos.PreparingInstaller
+	}
 	if m.Stage == Wiping {
 		s.Stage = Resetting
 	}

@@ -61,8 +61,8 @@ type world struct {
 	// managementEtcd is the endpoint that watch reads.
 	managementEtcd string
 	watch          *soak.Watch
-	// kubernetesVersion is the first version of the cluster, or empty for the default.
-	kubernetesVersion string
+	// talosVersion and kubernetesVersion are the first versions of the cluster, or empty for the defaults.
+	talosVersion, kubernetesVersion string
 	// complete includes the faults that are marked as long.
 	complete bool
 }
@@ -165,7 +165,7 @@ func (w *world) declareCluster(controlPlanes int) {
 			ManagedResourceSpec: xpv2.ManagedResourceSpec{WriteConnectionSecretToReference: &xpv2.LocalSecretReference{Name: connection}},
 			ForProvider: v1alpha1.TalosClusterParameters{
 				Endpoint: w.endpoint, ControlPlane: v1alpha1.ControlPlaneParameters{Count: controlPlanes},
-				Versions: v1alpha1.ClusterVersions{Talos: "v1.13.9", Kubernetes: cmp.Or(w.kubernetesVersion, "v1.35.4")},
+				Versions: v1alpha1.ClusterVersions{Talos: cmp.Or(w.talosVersion, "v1.13.9"), Kubernetes: cmp.Or(w.kubernetesVersion, "v1.35.4")},
 			},
 		},
 	})

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"slices"
 	"time"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -53,5 +52,5 @@ func MarkNotInstalled(mg *v1alpha1.TalosMachine) {
 
 // IsBeforeFirstBoot reports whether the machine has not yet booted from its disk with its first configuration.
 func IsBeforeFirstBoot(mg *v1alpha1.TalosMachine) bool {
-	return slices.Contains([]facts.InstallPhase{facts.Starting, facts.Installing, facts.Rebooting}, survey.RecordedInstall(mg).Phase)
+	return survey.RecordedInstall(mg).PrecedesFirstBoot()
 }

@@ -29,7 +29,7 @@ func SetLive(mg *v1alpha1.TalosMachine, c *v1alpha1.TalosCluster, o survey.Obser
 		return
 	}
 	setImage(mg, o)
-	setEarlierVersion(at, o.Live)
+	setEarlierVersion(mg, o.Live)
 	if r, err := mg.ChangeRecord(); err == nil && upgrade.ReplacedBootEntry(r.TalosVersion(), drift.InstallationOf(r), o.Live) {
 		at.EarlierTalosVersion = ""
 	}
@@ -54,13 +54,14 @@ func SetLive(mg *v1alpha1.TalosMachine, c *v1alpha1.TalosCluster, o survey.Obser
 
 // setEarlierVersion records the previously running Talos version, which is the target of a rollback. A machine in maintenance mode has
 // none. Neither does a newly installed machine, whose previous version was that of its boot medium.
-func setEarlierVersion(at *v1alpha1.TalosMachineObservation, l facts.Live) {
+func setEarlierVersion(mg *v1alpha1.TalosMachine, l facts.Live) {
+	at := &mg.Status.AtProvider
 	runs, known := l.TalosVersion.Get()
 	another := known && at.TalosVersion != "" && at.TalosVersion != runs && at.UUID == v1alpha1.PlainUUID(l.UUID)
 	switch {
 	case l.Mode == facts.Maintenance:
 		at.EarlierTalosVersion = ""
-	case another && at.Stage != v1alpha1.StageMaintenance && at.Stage != "installing":
+	case another && at.Stage != v1alpha1.StageMaintenance && at.Stage != "installing" && !IsBeforeFirstBoot(mg):
 		at.EarlierTalosVersion = at.TalosVersion
 	}
 }

@@ -17,16 +17,23 @@ func TestPreviousTalosVersion(t *testing.T) {
 	for name, tc := range map[string]struct {
 		uuid, stage string
 		mode        facts.Mode
+		install     *v1alpha1.MachineInstallObservation
 		want        string
 	}{
 		"Upgraded":       {uuid: "a", stage: "running", mode: facts.Configured, want: "v1.13.9"},
 		"AnotherMachine": {uuid: "b", stage: "running", mode: facts.Configured, want: "v1.12.11"},
 		"JustInstalled":  {uuid: "a", stage: "installing", mode: facts.Configured, want: "v1.12.11"},
-		"Blank":          {uuid: "a", stage: "running", mode: facts.Maintenance},
+		"WasUnreachableDuringInstall": {
+			uuid: "a", stage: v1alpha1.StageUnknown, mode: facts.Configured, want: "v1.12.11",
+			install: &v1alpha1.MachineInstallObservation{Phase: string(facts.Rebooting)},
+		},
+		"Blank": {uuid: "a", stage: "running", mode: facts.Maintenance},
 	} {
 		t.Run(name, func(t *testing.T) {
-			at := &v1alpha1.TalosMachineObservation{UUID: "a", Stage: tc.stage, TalosVersion: "v1.13.9", EarlierTalosVersion: "v1.12.11"}
-			setEarlierVersion(at, facts.Live{Mode: tc.mode, UUID: tc.uuid, TalosVersion: facts.Of("v1.14.1")})
+			mg := &v1alpha1.TalosMachine{}
+			at := &mg.Status.AtProvider
+			at.UUID, at.Stage, at.TalosVersion, at.EarlierTalosVersion, at.Install = "a", tc.stage, "v1.13.9", "v1.12.11", tc.install
+			setEarlierVersion(mg, facts.Live{Mode: tc.mode, UUID: tc.uuid, TalosVersion: facts.Of("v1.14.1")})
 			if at.EarlierTalosVersion != tc.want {
 				t.Errorf("got %q, want %q", at.EarlierTalosVersion, tc.want)
 			}
