@@ -364,8 +364,15 @@ func (b *bench) pass(name string) reconcile.Result {
 	b.before = b.history.Writes()
 	req := reconcile.Request{Namespace: namespace, Name: name}
 	res, _ := b.reconciler.Reconcile(context.Background(), req)
-	if b.Machine(name).Leaving == nil {
+	if x := b.Machine(name); x.Leaving == nil {
 		b.quiet(name, b.background)
+	} else {
+		b.soon("the background call has ended or has reached the machine", func() bool {
+			isIdle := b.isIdle(name, b.background)
+			b.Lock()
+			defer b.Unlock()
+			return isIdle || x.OpenLeaves > 0
+		})
 	}
 	if b.twin != nil {
 		_, _ = b.twin.reconciler.Reconcile(context.Background(), req) // What failed is tried again.
@@ -394,11 +401,13 @@ func (b *bench) passUntil(name string, is func() bool) {
 // quiet waits for the end of what was begun in the background.
 func (b *bench) quiet(name string, background *act.Background) {
 	b.t.Helper()
-	b.soon("what was begun in the background has ended", func() bool {
-		return !slices.ContainsFunc([]string{purposeRemoval, purposeConfig}, func(purpose string) bool {
-			return background.Running(facts.Disruption{Kind: v1alpha1.TalosMachineKind, UID: b.life + name, Purpose: purpose}.String())
-		}) && !background.Running("images of "+b.life+name)
-	})
+	b.soon("what was begun in the background has ended", func() bool { return b.isIdle(name, background) })
+}
+
+func (b *bench) isIdle(name string, background *act.Background) bool {
+	return !slices.ContainsFunc([]string{purposeRemoval, purposeConfig}, func(purpose string) bool {
+		return background.Running(facts.Disruption{Kind: v1alpha1.TalosMachineKind, UID: b.life + name, Purpose: purpose}.String())
+	}) && !background.Running("images of "+b.life+name)
 }
 
 // soon waits for what happens in the background, which takes no time of the clock.
