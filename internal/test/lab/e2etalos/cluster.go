@@ -34,8 +34,7 @@ const (
 var endpoint = "https://" + guest.HostPort(guest.EndpointPort)
 
 // isolationPatch points every machine to the lab's services.
-// Without a default route, Talos reports network connectivity only if a probe succeeds.
-var isolationPatch = fmt.Sprintf(`machine:
+var isolationPatch = `machine:
   sysctls:
     kernel.panic_on_oops: "1" # The kubelet rejects the default of Debian's kernel.
   kubelet:
@@ -45,7 +44,11 @@ cluster:
   discovery:
     enabled: false
 ---
-apiVersion: v1alpha1
+` + servicesPatch
+
+// servicesPatch is the part of isolationPatch that both configuration forms accept.
+// Without a default route, Talos reports network connectivity only if a probe succeeds.
+var servicesPatch = fmt.Sprintf(`apiVersion: v1alpha1
 kind: RegistryMirrorConfig
 name: "*"
 endpoints:

@@ -27,7 +27,7 @@ type scenario struct {
 }
 
 var scenarios = []scenario{
-	install, liveChange, networkCut, reboot, rotateCA, restore, kubernetesUpgrade, talosUpgrade, failedInstaller,
+	install, unattendedInstall, liveChange, networkCut, reboot, rotateCA, restore, kubernetesUpgrade, talosUpgrade, failedInstaller,
 	restoreSurvivor, removal, encryption, sharedHardware, importCluster, contractChanges, contractEtcd,
 	gettingStarted, rollingReboot, replaceHolder, replaceFailed, firewall, selfManaged,
 }
@@ -43,7 +43,8 @@ func Scenarios() []string {
 
 // ImageOptions returns the options for the images that the named scenarios need.
 func ImageOptions(names []string) talosimage.Options {
-	return talosimage.Options{Host: guest.Host, NextMinor: slices.Contains(names, talosUpgrade.name)}
+	nextMinor := slices.Contains(names, talosUpgrade.name) || slices.Contains(names, unattendedInstall.name)
+	return talosimage.Options{Host: guest.Host, NextMinor: nextMinor}
 }
 
 // Tools returns the programs that the named scenarios need in addition to the images.

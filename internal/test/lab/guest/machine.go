@@ -33,6 +33,8 @@ type Spec struct {
 	StaticAddress bool
 	// BIOS replaces UEFI, so that Talos installs GRUB instead of systemd-boot.
 	BIOS bool
+	// NextMinor boots the next minor Talos version while the disk is empty.
+	NextMinor bool
 }
 
 // A Machine is a QEMU guest with one CPU and one disk.
@@ -48,6 +50,7 @@ type Machine struct {
 
 	network   *Network
 	tap, disk string
+	initramfs string
 	hasBIOS   bool
 
 	mu sync.Mutex
@@ -64,6 +67,9 @@ func newMachine(n *Network, number int, spec Spec) *Machine {
 		HardwareAddress: fmt.Sprintf("52:54:00:00:00:%02x", number),
 		UUID:            cmp.Or(spec.UUID, fmt.Sprintf("1c402000-0000-4000-8000-%012d", number)),
 		network:         n, hasBIOS: spec.BIOS, tap: fmt.Sprintf("tap%d", number), disk: filepath.Join(n.dir, name+".disk"),
+	}
+	if m.initramfs = n.artifacts.Initramfs; spec.NextMinor {
+		m.initramfs = n.artifacts.NextMinorInitramfs
 	}
 	if spec.StaticAddress {
 		m.Address = addressOf(110 + number)
@@ -183,7 +189,7 @@ func (m *Machine) qemuArgs(installed, kvm bool) []string {
 		args = append(args, "-accel", "tcg,tb-size=1536", "-cpu", "Westmere")
 	}
 	if !installed {
-		args = append(args, "-no-reboot", "-kernel", a.Kernel, "-initrd", a.Initramfs, "-append", a.Cmdline+" "+DirectBootArgument)
+		args = append(args, "-no-reboot", "-kernel", a.Kernel, "-initrd", m.initramfs, "-append", a.Cmdline+" "+DirectBootArgument)
 	}
 	return args
 }

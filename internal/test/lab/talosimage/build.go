@@ -26,11 +26,13 @@ type Artifacts struct {
 	Talos string
 	// NextPatchTalos is the code of Talos with a higher version number. It has only installer images.
 	NextPatchTalos string
-	// NextMinorTalos is a real release of the next minor version. It has no boot files, and an installer image only with
+	// NextMinorTalos is a real release of the next minor version. It has an initramfs and an installer image only with
 	// Options.NextMinor.
 	NextMinorTalos string
 	// Kernel, Initramfs and Cmdline boot a machine that has an empty disk.
 	Kernel, Initramfs, Cmdline string
+	// NextMinorInitramfs replaces Initramfs for NextMinorTalos.
+	NextMinorInitramfs string
 	// Images maps "<last element of the repository>:<tag>" to a container image.
 	Images map[string]Image
 	// Debian provides the host programs, such as QEMU.
@@ -106,8 +108,11 @@ func (b *builder) assemble(ctx context.Context, a *Artifacts) error {
 		if err != nil {
 			return err
 		}
-		if talos.version == a.Talos {
+		switch talos.version {
+		case a.Talos:
 			a.Initramfs = initramfs
+		case a.NextMinorTalos:
+			a.NextMinorInitramfs = initramfs
 		}
 		if layers["installer:"+talos.version], err = b.installerLayer(a.Kernel, initramfs, a.Cmdline, talos); err != nil {
 			return err
