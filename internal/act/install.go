@@ -62,10 +62,13 @@ func CorrectFirstConfig(ctx context.Context, mg *v1alpha1.TalosMachine, c Client
 	if err := cmp.Or(statusErr, err); err != nil {
 		return fmt.Errorf("cannot correct the first configuration of %q: %w", mg.GetName(), err)
 	}
+	isSameDisk, err := machineconfig.SelectSameDisk(running.Active, in.Config)
 	switch t := (Target{Name: mg.GetName(), UUID: in.UUID, HardwareAddress: mg.PinnedHardwareAddress()}); {
 	case status.Installation != talos.PreparingInstaller:
 		return nil // The change follows the reboot.
-	case machineconfig.SelectSameDisk(running.Active, in.Config):
+	case err != nil:
+		return fmt.Errorf("cannot compare the install disks of %q: %w", t.Name, err)
+	case isSameDisk:
 		return in.Screen.HideError(saveConfig(ctx, t, m, in.Config))
 	default:
 		return abandonInstallation(ctx, t, m)

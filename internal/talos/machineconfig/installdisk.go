@@ -42,8 +42,8 @@ func (c *Config) InstallDisk() (InstallDisk, error) {
 	return diskAt(typed.Machine().Install().Disk()), nil
 }
 
-// SelectSameDisk reports whether two configurations are known to select the same install disk.
-func SelectSameDisk(a, b []byte) bool {
+// SelectSameDisk reports whether two configurations select the same install disk.
+func SelectSameDisk(a, b []byte) (bool, error) {
 	var disks [2]InstallDisk
 	for i, data := range [][]byte{a, b} {
 		c, err := Parse(data)
@@ -51,10 +51,10 @@ func SelectSameDisk(a, b []byte) bool {
 			disks[i], err = c.InstallDisk()
 		}
 		if err != nil {
-			return false
+			return false, err
 		}
 	}
-	return disks[0] == disks[1]
+	return disks[0] == disks[1], nil
 }
 
 // The expressions that select a disk by its device path, and by a link in /dev/disk.
