@@ -31,9 +31,9 @@ type talosCommand struct {
 func addTalos(app *kingpin.Application, bin string) command {
 	t := &talosCommand{bin: bin}
 	c := app.Command("e2e-talos", "Test the provider against real Talos in QEMU. Run it as root.")
-	names := append(e2etalos.Scenarios(), e2etalos.CompleteContract)
+	names := e2etalos.AllScenarios()
 	c.Flag("scenario", "Scenario to run: "+strings.Join(names, ", ")+". May be repeated. Each one installs its own cluster. "+
-		"Default: all but "+e2etalos.CompleteContract+".").Default(e2etalos.Scenarios()...).EnumsVar(&t.scenarios, names...)
+		"Default: all but contract-previous.").Default(e2etalos.Scenarios()...).EnumsVar(&t.scenarios, names...)
 	c.Flag("contract-steps", "Run only this many steps of a contract scenario. Default: all steps.").Uint8Var(&t.contractSteps)
 	c.Flag("artifacts", "Build results, passed to the process in the network namespace.").Hidden().StringVar(&t.artifacts)
 	return command{clause: c, run: t.run, timeout: func() time.Duration { return time.Duration(1+len(t.scenarios)) * time.Hour }}

@@ -17,7 +17,7 @@ const cosi = "github.com/cosi-project/runtime"
 // uncoveredTalosUses finds the RPCs and resource types in internal/talos that the recording of real Talos does not have, and the
 // client methods that the contract suite does not call.
 func uncoveredTalosUses(t *tree) []problem {
-	recording, err := contract.RealTalos()
+	recording, err := contract.Current.Recording()
 	if err != nil {
 		return []problem{stale("%v", err)}
 	}

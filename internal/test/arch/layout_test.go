@@ -444,6 +444,7 @@ var layout = map[string]layer{
 	},
 	"internal/test/lab/guest/agent":      {imports: []string{"internal/test/lab/guest/delegation"}, never: both(noTalosAPI, noKubernetes)},
 	"internal/test/lab/guest/delegation": {never: both(noTalosAPI, noKubernetes)},
+	"internal/test/lab/guest/workload":   {never: noTalosAPI},
 	"internal/test/lab/talosimage":       {imports: []string{"internal/test/lab/tools"}, never: both(noTalosAPI, noKubernetes)},
 
 	"cmd/lab": {

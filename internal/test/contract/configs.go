@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate"
 	"github.com/siderolabs/talos/pkg/machinery/config/generate/secrets"
@@ -17,26 +16,11 @@ import (
 )
 
 const (
-	installer     = "ghcr.io/siderolabs/installer:" + TalosVersion
-	nextInstaller = "ghcr.io/siderolabs/installer:" + NextTalosVersion
-	missingImage  = "ghcr.io/siderolabs/installer:v1.99.0"
-	kubeletImage  = "ghcr.io/siderolabs/kubelet:" + KubernetesVersion
+	missingImage = "ghcr.io/siderolabs/installer:v1.99.0"
+	kubeletImage = "ghcr.io/siderolabs/kubelet:" + KubernetesVersion
 )
 
-// MinimalControlPlanePatch disables the components that the real Talos lab does not run.
-const MinimalControlPlanePatch = `machine:
-  controlPlane:
-    scheduler:
-      disabled: true
-cluster:
-  proxy:
-    disabled: true
-  coreDNS:
-    disabled: true
-`
-
 const (
-	noCNIPatch = "cluster: {network: {cni: {name: none}}}"
 	// livePatch takes effect without a reboot, and rebootPatch does not.
 	livePatch    = `machine: {sysctls: {vm.max_map_count: "262144"}}`
 	rebootPatch  = "machine: {files: [{op: create, path: /var/contract, permissions: 0o644, content: contract}]}"
@@ -54,7 +38,7 @@ type configs struct {
 
 func generateConfigs(env Environment) (*configs, error) {
 	// The certificates start in the past, because a guest's clock may lag.
-	bundle, err := secrets.NewBundle(secrets.NewFixedClock(time.Now().Add(-time.Hour)), config.TalosVersion1_13)
+	bundle, err := secrets.NewBundle(secrets.NewFixedClock(time.Now().Add(-time.Hour)), env.Release.contract)
 	if err != nil {
 		return nil, err
 	}
@@ -63,17 +47,17 @@ func generateConfigs(env Environment) (*configs, error) {
 		return nil, err
 	}
 	input, err := generate.NewInput("contract", env.Endpoint, strings.TrimPrefix(KubernetesVersion, "v"),
-		generate.WithSecretsBundle(bundle), generate.WithVersionContract(config.TalosVersion1_13),
-		generate.WithInstallDisk(Disk), generate.WithInstallImage(installer))
+		generate.WithSecretsBundle(bundle), generate.WithVersionContract(env.Release.contract),
+		generate.WithInstallDisk(Disk), generate.WithInstallImage(installerOf(env.Release.Version)))
 	if err != nil {
 		return nil, err
 	}
 	c := &configs{credentials: talos.Credentials{CA: bundle.Certs.OS.Crt, Cert: admin.Crt, Key: admin.Key}}
 	first, second := hostnamePatch("first"), hostnamePatch("second")
-	if c.worker, err = render(input, machinetype.TypeWorker, noCNIPatch, env.Patch, second); err != nil {
+	if c.worker, err = render(input, machinetype.TypeWorker, append([]string{second}, env.Patches...)...); err != nil {
 		return nil, err
 	}
-	base := []string{noCNIPatch, MinimalControlPlanePatch, env.Patch, env.ControlPlanePatch}
+	base := append([]string{env.Release.noCNIPatch, env.Release.MinimalControlPlanePatch, env.ControlPlanePatch}, env.Patches...)
 	for into, patches := range map[*[]byte][]string{
 		&c.controlPlane: {first}, &c.liveChange: {first, livePatch}, &c.rebootChange: {first, livePatch, rebootPatch},
 		&c.invalid: {first, invalidPatch}, &c.secondControlPlane: {second},

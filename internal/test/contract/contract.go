@@ -22,8 +22,6 @@ import (
 
 // Versions and hardware that every Environment must provide.
 const (
-	TalosVersion      = "v1.13.9"
-	NextTalosVersion  = "v1.13.10"
 	KubernetesVersion = "v1.34.0"
 	Disk              = "/dev/vda"
 	DiskSize          = 12 << 30
@@ -41,11 +39,13 @@ type Machine struct {
 
 // An Environment provides the machines, either real or simulated.
 type Environment struct {
+	Release       Release
 	First, Second Machine
 	// Endpoint is the URL of the Kubernetes API.
 	Endpoint string
-	// Patch and ControlPlanePatch adapt the machine configurations to the environment. They may be empty.
-	Patch, ControlPlanePatch string
+	// Patches and ControlPlanePatch adapt the machine configurations to the environment. They may be empty.
+	Patches           []string
+	ControlPlanePatch string
 	// HoldInstaller blocks downloads of an installer image until release is called.
 	HoldInstaller func(image string) (release func())
 	// Await polls until a condition returns nil, and fails after a time limit.

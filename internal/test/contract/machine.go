@@ -86,7 +86,7 @@ func (m *machine) isInMaintenance(ctx context.Context) error {
 
 func (m *machine) isInstalling(ctx context.Context) error {
 	status, err := m.waiter().Status(ctx)
-	return require(status.Stage == "installing", err, m.Address+" is in the stage "+status.Stage)
+	return require(status.Stage == "installing" || status.Installation != 0, err, m.Address+" is in the stage "+status.Stage)
 }
 
 func (m *machine) isReady(ctx context.Context) error {
@@ -125,6 +125,23 @@ func (m *machine) hasVoters(want int) action {
 func (m *machine) hasNoLeader(ctx context.Context) error {
 	status, err := m.waiter().EtcdStatus(ctx)
 	return require(status.Leader == 0, err, "etcd has a leader")
+}
+
+func (m *machine) runs(want []byte) action {
+	return func(ctx context.Context) error {
+		config, err := m.waiter().Config(ctx)
+		return require(slices.Equal(config.Active, want), err, "the machine runs another configuration")
+	}
+}
+
+// restore applies a configuration unless the machine runs it. Only some Talos versions accept the change that precedes it.
+func (m *machine) restore(config []byte) action {
+	return func(ctx context.Context) error {
+		if m.runs(config)(ctx) == nil {
+			return nil
+		}
+		return m.waiter().ApplyConfig(ctx, config, talos.NoReboot)
+	}
 }
 
 // hasReverted is met when a try has ended and the machine runs the given configuration again.

@@ -1,14 +1,10 @@
 package contract
 
 import (
-	_ "embed" // For the recording.
 	"fmt"
 	"slices"
 	"strings"
 )
-
-// RecordingPath is the location of the stored recording, relative to the root of the source tree.
-const RecordingPath = "internal/test/contract/testdata/real-talos.txt"
 
 // Prefixes of the observation names that show which RPCs and resource types the suite covers.
 const (
@@ -19,10 +15,7 @@ const (
 // coverageSection is the last section. It lists the RPCs of all steps, sorted by name.
 const coverageSection = "coverage"
 
-const header = "# Observations of real Talos " + TalosVersion + ". Do not edit; see docs/development/real-talos.md.\n"
-
-//go:embed testdata/real-talos.txt
-var stored string
+const header = "# Observations of real Talos. Do not edit; see docs/development/real-talos.md.\n"
 
 // A Key identifies an observation.
 type Key struct {
@@ -41,9 +34,6 @@ type Observation struct {
 
 // A Recording lists observations in the order in which they were made.
 type Recording []Observation
-
-// RealTalos returns the stored recording of real Talos.
-func RealTalos() (Recording, error) { return Parse(stored) }
 
 // Parse reads the format that String writes.
 func Parse(text string) (Recording, error) {

@@ -19,11 +19,8 @@ const (
 	longTry  = time.Hour
 )
 
-// Other code refers to these states.
-const (
-	afterReboot   = "after reboot"
-	withoutQuorum = "without quorum"
-)
+// withoutQuorum is the state in which a blocked call and a missing leader count as one result.
+const withoutQuorum = "without quorum"
 
 // A Step moves the machines to new states and observes them. It fails only if a machine does not reach a state.
 type Step struct {
@@ -44,31 +41,6 @@ func (s *Suite) Steps() []Step {
 	}
 }
 
-// ChangeSteps returns the first half of Steps.
-func (s *Suite) ChangeSteps() []Step { return s.Steps()[:3] }
-
-// EtcdSteps returns the second half of Steps, after the steps that create its initial state.
-func (s *Suite) EtcdSteps() []Step {
-	all := s.Steps()
-	return append([]Step{all[0], {"no state while it upgrades and reconfigures the machines", s.skipChanges()}}, all[3:]...)
-}
-
-// skipChanges brings the machines from the end of install to the end of configure in one reboot each, and records nothing.
-func (s *Suite) skipChanges() action {
-	install := func(c *talos.Client, ctx context.Context) error { return c.InstallTalos(ctx, nextInstaller) }
-	return func(ctx context.Context) error {
-		recorded := len(s.recording)
-		defer func() { s.recording, s.section = s.recording[:recorded], afterReboot }()
-		return sequence(
-			s.call("InstallTalos", s.second, install),
-			s.restart("Reboot", s.second, reboot(talos.Kexec)),
-			s.apply("ApplyConfig", s.first, s.configs.rebootChange, talos.Staged),
-			s.restart("Reboot", s.first, reboot(talos.Kexec)),
-			s.await(s.second.isReady, s.first.isReady),
-		)(ctx)
-	}
-}
-
 func (s *Suite) install() action {
 	first, second := s.first, s.second
 	return sequence(
@@ -78,7 +50,7 @@ func (s *Suite) install() action {
 		s.apply("ApplyConfig, invalid", first, s.configs.invalid, talos.Auto),
 		s.call("Bootstrap", first, (*talos.Client).Bootstrap),
 		func(ctx context.Context) error {
-			defer s.env.HoldInstaller(installer)()
+			defer s.env.HoldInstaller(installerOf(s.env.Release.Version))()
 			return sequence(
 				s.apply("ApplyConfig, control plane", first, s.configs.controlPlane, talos.Auto),
 				s.apply("ApplyConfig, worker", second, s.configs.worker, talos.Auto),
@@ -108,7 +80,7 @@ func (s *Suite) install() action {
 
 // upgrade uses the worker, because an emulated control plane node has too little CPU time left to download an installer in time.
 func (s *Suite) upgrade() action {
-	m := s.second
+	m, nextInstaller := s.second, installerOf(s.env.Release.NextPatch)
 	install := func(c *talos.Client, ctx context.Context) error { return c.InstallTalos(ctx, nextInstaller) }
 	upgradeTo := func(image string) func(*talos.Client, context.Context) error {
 		return func(c *talos.Client, ctx context.Context) error { return c.UpgradeTalos(ctx, image, talos.PowerCycle) }
@@ -152,7 +124,9 @@ func (s *Suite) configure() action {
 	return sequence(
 		s.apply("ApplyConfig, invalid", m, c.invalid, talos.NoReboot),
 		s.apply("ApplyConfig, needs a reboot", m, c.rebootChange, talos.NoReboot),
+		s.await(m.restore(c.controlPlane)),
 		s.try("TryConfig, needs a reboot", m, c.rebootChange, shortTry),
+		s.await(m.runs(c.controlPlane)),
 		s.try("TryConfig", m, c.liveChange, shortTry),
 		s.await(m.hasReverted(c.controlPlane)),
 		s.observe("try reverted", m, m.isReady),
@@ -163,7 +137,7 @@ func (s *Suite) configure() action {
 		s.apply("ApplyConfig, staged", m, c.rebootChange, talos.Staged),
 		s.observe("staged", m, m.isReady),
 		s.restart("Reboot", m, reboot(talos.Kexec)),
-		s.observe(afterReboot, m, m.isReady),
+		s.observe("after reboot", m, m.isReady),
 	)
 }
 

@@ -40,14 +40,22 @@ var knownDifferences = []difference{
 	},
 }
 
-// TestContract runs the contract suite against the simulator and compares the results with the recording of real Talos.
+// TestContract runs the contract suite against the simulator and compares the results with the recordings of real Talos.
 func TestContract(t *testing.T) {
+	for _, release := range []contract.Release{contract.Previous, contract.Current} {
+		t.Run(release.Version, func(t *testing.T) { compareWithRecording(t, release) })
+	}
+}
+
+func compareWithRecording(t *testing.T, release contract.Release) {
+	t.Helper()
 	// At the usual scale, a control plane node reboots if it is not bootstrapped within 70 seconds.
 	f := newTestFleet(t, Options{Scale: 20})
 	f.InstallCNI()
-	expected := expectedObservations(t)
+	expected := expectedObservations(t, release)
 	suite, err := contract.New(contract.Environment{
-		First: contractMachine(t, f, "first"), Second: contractMachine(t, f, "second"), Endpoint: endpointOf(f),
+		Release: release, Endpoint: endpointOf(f),
+		First: contractMachine(t, f, "first", release.Version), Second: contractMachine(t, f, "second", release.Version),
 		HoldInstaller: func(image string) func() {
 			f.SetImage(image, Image{Held: true})
 			return func() { f.SetImage(image, Image{}) }
@@ -69,9 +77,9 @@ func TestContract(t *testing.T) {
 }
 
 // expectedObservations returns the recording of real Talos with the known differences applied.
-func expectedObservations(t *testing.T) contract.Recording {
+func expectedObservations(t *testing.T, release contract.Release) contract.Recording {
 	t.Helper()
-	expected, err := contract.RealTalos()
+	expected, err := release.Recording()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,10 +97,10 @@ func expectedObservations(t *testing.T) contract.Recording {
 	return expected
 }
 
-func contractMachine(t *testing.T, f *Fleet, name string) contract.Machine {
+func contractMachine(t *testing.T, f *Fleet, name, version string) contract.Machine {
 	t.Helper()
 	m := addMachine(t, f, MachineSpec{
-		Name: name, TalosVersion: contract.TalosVersion, PoweredOff: true,
+		Name: name, TalosVersion: version, PoweredOff: true,
 		Disks: []Disk{{DevPath: contract.Disk, Size: contract.DiskSize, Transport: "virtio"}},
 	})
 	return contract.Machine{Address: m.Address().String(), UUID: m.UUID(), PowerOn: func(context.Context) error {

@@ -60,12 +60,10 @@ func Parts() []Part {
 		{Name: "talosctl", Packages: []string{"./internal/test/simulator"}, Tests: []string{"TestTalosctl"}, Paths: environment},
 		{Name: "arch", Packages: []string{"./internal/test/arch"}, Tests: []string{"TestEachCheckDetectsViolations"}, Paths: environment},
 		{Name: "sign", Packages: []string{"./hack/release"}, Tests: []string{"TestSign"}, Paths: append([]string{"Makefile"}, environment...)},
-		talos("install"), talos("unattended-install"),
-		talos("live-change"), talos("network-cut"), talos("reboot"), talos("rotate-ca"), talos("restore"),
+		long(talos("install")), talos("reboot"), talos("firewall"), long(talos("rotate-ca")), talos("restore"),
 		long(talos("kubernetes-upgrade")), long(talos("talos-upgrade")), long(talos("failed-installer")), long(talos("restore-survivor")),
-		talos("removal"), talos("shared-hardware"), talos("import"), long(withRecipes(talos("encryption"))),
-		talos("contract-changes"), talos("contract-etcd"),
-		long(talos("getting-started")), long(talos("rolling-reboot")), long(talos("firewall")),
+		talos("removal"), talos("shared-hardware"), talos("import"), long(withRecipes(talos("encryption"))), long(talos("contract")),
+		long(talos("getting-started")), long(talos("rolling-reboot")),
 		withRecipes(long(talos("replace-holder"))), withRecipes(long(talos("replace-failed"))), long(withRelease(talos("self-managed"))),
 	}
 }
@@ -116,7 +114,7 @@ func withRelease(p Part) Part {
 
 func talos(scenario string) Part {
 	p := lab("talos-"+scenario, "TestTalos/"+scenario)
-	p.Commands = append(p.Commands, "./internal/test/lab/guest/agent")
+	p.Commands = append(p.Commands, "./internal/test/lab/guest/agent", "./internal/test/lab/guest/workload")
 	p.Prepare = [][]string{build, {"bin/lab", "tools", "--talos", "--scenario=" + scenario}}
 	return p
 }

@@ -14,8 +14,8 @@ const UntaggedRelease = "90582b77"
 // ReleaseSet names the parts that must pass once between two releases. Together they take less than three hours on two cores.
 var ReleaseSet = []string{
 	"model-removal", "model-workflows", "faults", "kill-removal", "kill-restore", "e2e-short", "e2e-class", "e2e-upgrade",
-	"talos-network-cut", "talos-reboot", "talos-rotate-ca", "talos-restore", "talos-talos-upgrade", "talos-restore-survivor",
-	"talos-removal", "talos-getting-started",
+	"talos-install", "talos-reboot", "talos-firewall", "talos-rotate-ca", "talos-restore", "talos-talos-upgrade", "talos-restore-survivor",
+	"talos-removal", "talos-getting-started", "talos-self-managed",
 }
 
 // PreviousRelease returns the latest version tag before HEAD, or untagged if there is none. A pre-release does not count.

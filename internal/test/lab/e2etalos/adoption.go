@@ -70,7 +70,7 @@ func (s *suite) adoptionChecks(writeFiles func(dir string) error, export func(co
 		},
 		{
 			Name: "with full management policies, the provider reports that the machines are in sync",
-			Run:  steps(func(ctx context.Context) error { return s.manage(ctx, manifests) }, s.eventually(bootLimit, s.reportsInSync, s.settled)),
+			Run:  steps(func(ctx context.Context) error { return createAll(ctx, s.kube, manifests) }, s.eventually(bootLimit, s.reportsInSync, s.settled)),
 		},
 		{
 			Name: "after another poll interval, each machine still has its configuration version and its boot ID",
@@ -160,8 +160,8 @@ func (s *suite) runImport(ctx context.Context) ([]byte, error) {
 	return manifests, nil
 }
 
-// manage creates the objects of a YAML stream with the default management policies, which allow every action.
-func (s *suite) manage(ctx context.Context, manifests []byte) error {
+// createAll creates the missing objects of a YAML stream. Managed resources get the default policies, which allow every action.
+func createAll(ctx context.Context, kube client.Client, manifests []byte) error {
 	decoder := yaml.NewYAMLToJSONDecoder(bytes.NewReader(manifests))
 	for {
 		object := &unstructured.Unstructured{}
@@ -172,7 +172,7 @@ func (s *suite) manage(ctx context.Context, manifests []byte) error {
 			return fmt.Errorf("cannot parse the manifests: %w", err)
 		}
 		unstructured.RemoveNestedField(object.Object, "spec", "managementPolicies")
-		if err := s.kube.Create(ctx, object, client.FieldValidation("Strict")); err != nil {
+		if err := kube.Create(ctx, object, client.FieldValidation("Strict")); client.IgnoreAlreadyExists(err) != nil {
 			return fmt.Errorf("cannot create %s %s: %w", object.GetKind(), object.GetName(), err)
 		}
 	}

@@ -13,11 +13,11 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/test/contract"
 	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
@@ -32,54 +32,6 @@ const (
 
 // endpoint is the URL of the Kubernetes API.
 var endpoint = "https://" + guest.HostPort(guest.EndpointPort)
-
-// isolationPatch points every machine to the lab's services.
-var isolationPatch = `machine:
-  sysctls:
-    kernel.panic_on_oops: "1" # The kubelet rejects the default of Debian's kernel.
-  kubelet:
-    extraConfig:
-      makeIPTablesUtilChains: false
-cluster:
-  discovery:
-    enabled: false
----
-` + servicesPatch
-
-// servicesPatch is the part of isolationPatch that both configuration forms accept.
-// Without a default route, Talos reports network connectivity only if a probe succeeds.
-var servicesPatch = fmt.Sprintf(`apiVersion: v1alpha1
-kind: RegistryMirrorConfig
-name: "*"
-endpoints:
-  - url: http://%[2]s
-skipFallback: true
----
-apiVersion: v1alpha1
-kind: ResolverConfig
-nameservers:
-  - address: %[1]s
----
-apiVersion: v1alpha1
-kind: TimeSyncConfig
-ntp:
-  servers: [%[1]s]
----
-apiVersion: v1alpha1
-kind: TCPProbeConfig
-name: registry
-endpoint: %[2]s
-interval: 5s
-failureThreshold: 3
-`, guest.Host, guest.HostPort(guest.RegistryPort))
-
-// slowEtcdPatch allows for the latency of an emulated CPU.
-const slowEtcdPatch = `cluster:
-  etcd:
-    extraArgs:
-      heartbeat-interval: "500"
-      election-timeout: "5000"
-`
 
 func (s *suite) objectMeta(name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: s.namespace, Name: name}
@@ -97,10 +49,18 @@ func (s *suite) worker() *guest.Machine { return s.guests[1] }
 
 func (s *suite) snapshotDir() string { return filepath.Join(s.lab.Dir, "snapshots") }
 
-// createCluster creates the provider configuration, the TalosCluster and both TalosMachines.
+// machineNames returns the name of the TalosMachine and the Node of each guest: a control plane node, and a worker if there are two.
+func (s *suite) machineNames() []string {
+	return []string{controlPlaneName, workerName}[:len(s.guests)]
+}
+
+// createCluster creates the provider configuration, the TalosCluster and its TalosMachines.
 func (s *suite) createCluster(ctx context.Context) error {
-	return s.create(ctx, s.newProviderConfig(), s.newCluster(),
-		s.newMachine(controlPlaneName, v1alpha1.RoleControlPlane, s.controlPlane()), s.newMachine(workerName, v1alpha1.RoleWorker, s.worker()))
+	objects, role := []client.Object{s.newProviderConfig(), s.newCluster()}, v1alpha1.RoleControlPlane
+	for i, name := range s.machineNames() {
+		objects, role = append(objects, s.newMachine(name, role, s.guests[i])), v1alpha1.RoleWorker
+	}
+	return s.create(ctx, objects...)
 }
 
 func (s *suite) newProviderConfig() *v1alpha1.ClusterProviderConfig {
@@ -117,16 +77,12 @@ func (s *suite) newCluster() *v1alpha1.TalosCluster {
 	cluster := &v1alpha1.TalosCluster{ObjectMeta: s.objectMeta(clusterName)}
 	cluster.Spec.WriteConnectionSecretToReference = &xpv2.LocalSecretReference{Name: connectionSecret}
 	cluster.Spec.ForProvider = v1alpha1.TalosClusterParameters{
-		Endpoint:     endpoint,
-		ControlPlane: v1alpha1.ControlPlaneParameters{Count: 1},
-		Versions:     v1alpha1.ClusterVersions{Talos: s.artifacts.Talos, Kubernetes: talosimage.Kubernetes},
-		Network:      &v1alpha1.ClusterNetwork{CNI: "none"},
-		Rollout:      v1alpha1.Rollout{AcceptDowntime: true},
-		ConfigPatches: []v1alpha1.ClusterConfigPatch{
-			{Inline: isolationPatch},
-			{Scope: v1alpha1.PatchScopeControlPlane, Inline: contract.MinimalControlPlanePatch},
-			{Scope: v1alpha1.PatchScopeControlPlane, Inline: slowEtcdPatch},
-		},
+		Endpoint:      endpoint,
+		ControlPlane:  v1alpha1.ControlPlaneParameters{Count: 1},
+		Versions:      v1alpha1.ClusterVersions{Talos: s.profile.release.Version, Kubernetes: talosimage.Kubernetes},
+		Network:       &v1alpha1.ClusterNetwork{CNI: s.profile.cni},
+		Rollout:       v1alpha1.Rollout{AcceptDowntime: true},
+		ConfigPatches: s.profile.patches(),
 	}
 	return cluster
 }
@@ -146,6 +102,9 @@ func (s *suite) newMachine(name string, role v1alpha1.MachineRole, g *guest.Mach
 	m.Spec.ForProvider = v1alpha1.TalosMachineParameters{
 		ClusterRef: &v1alpha1.ClusterReference{Name: clusterName}, Role: role, Approved: true,
 		Address: g.Address.String(), UUID: g.UUID, Install: v1alpha1.MachineInstall{Disk: guest.Disk},
+	}
+	if s.profile == withPods {
+		m.Spec.ForProvider.Reset.Wipe = []string{"u-data"} // The volume of localVolumePatch would block a removal.
 	}
 	return m
 }
@@ -192,10 +151,30 @@ func (s *suite) setPatch(name string, scope v1alpha1.PatchScope, patch string) f
 			return strings.HasPrefix(c.Inline, header)
 		})
 		if patch != "" {
-			added := v1alpha1.ClusterConfigPatch{Scope: scope, Inline: header + patch}
+			added := v1alpha1.ClusterConfigPatch{Scope: scope, Inline: header + patch, Substitute: strings.Contains(patch, "${")}
 			p.ConfigPatches = append(p.ConfigPatches, added)
 		}
 	})
+}
+
+// editMachine returns a step that merges JSON into spec.forProvider of a TalosMachine.
+func (s *suite) editMachine(name, fields string) func(context.Context) error {
+	return func(ctx context.Context) error {
+		patch := client.RawPatch(types.MergePatchType, []byte(`{"spec":{"forProvider":`+fields+`}}`))
+		return s.kube.Patch(ctx, &v1alpha1.TalosMachine{ObjectMeta: s.objectMeta(name)}, patch)
+	}
+}
+
+// reports is met when a condition of a TalosMachine has the reason, and all words in its message.
+func (s *suite) reports(name string, kind xpv2.ConditionType, reason string, words ...string) condition {
+	return func(ctx context.Context) error {
+		m := &v1alpha1.TalosMachine{}
+		if err := s.kube.Get(ctx, s.objectKey(name), m); err != nil {
+			return err
+		}
+		c := m.GetCondition(kind)
+		return errors.Join(expect("the reason of "+string(kind), string(c.Reason), reason), probe.ContainsAll(c.Message, words...))
+	}
 }
 
 // settled is met when the provider reports that all machines run the current spec and that no disruption is in progress.

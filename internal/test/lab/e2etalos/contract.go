@@ -3,9 +3,9 @@ package e2etalos
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,68 +14,55 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// CompleteContract names the scenario that runs the whole contract suite. Only that scenario writes a new recording.
-const CompleteContract = "contract"
-
 var (
-	completeContract = contractScenario(CompleteContract, (*contract.Suite).Steps)
-	contractChanges  = contractScenario("contract-changes", (*contract.Suite).ChangeSteps)
-	contractEtcd     = contractScenario("contract-etcd", (*contract.Suite).EtcdSteps)
+	currentContract  = contractScenario("contract", withoutPods)
+	previousContract = contractScenario("contract-previous", previousMinor)
 )
 
-// contractScenario runs steps of the contract suite without the provider, and compares the observations with the stored recording.
-func contractScenario(name string, selectSteps func(*contract.Suite) []contract.Step) scenario {
-	return scenario{name: name, guests: make([]guest.Spec, 2), checks: func(s *suite) []probe.Check {
+// contractScenario runs the contract suite without the provider, and compares the observations with the stored recording.
+func contractScenario(name string, p profile) scenario {
+	guests := slices.Repeat([]guest.Spec{{PreviousMinor: p.release == contract.Previous}}, 2)
+	return scenario{name: name, profile: p, guests: guests, needsNextPatch: true, checks: func(s *suite) []probe.Check {
 		run, expected, err := s.newContractSuite(s.guests[0], s.guests[1])
 		if err != nil {
 			return []probe.Check{{Name: "the contract suite starts", Run: func(context.Context) error { return err }}}
 		}
-		selected, isComplete := selectSteps(run), name == CompleteContract
+		selected, isComplete := run.Steps(), true
 		if s.contractSteps > 0 && s.contractSteps < len(selected) {
 			selected, isComplete = selected[:s.contractSteps], false
 		}
 		var checks []probe.Check
 		for _, step := range selected {
-			checks = append(checks, probe.Check{Name: "the suite observes " + step.Description, Run: step.Run})
+			checks = append(checks, probe.Check{Name: "the suite observes " + step.Description, Run: func(ctx context.Context) error {
+				return errors.Join(step.Run(ctx), s.writeRecording(run.Recording()))
+			}})
 		}
 		return append(checks, probe.Check{Name: "the observations match the stored recording", Run: func(context.Context) error {
 			run.Close()
-			return s.compareRecordings(run.Recording(), expected, isComplete)
+			if !isComplete {
+				expected = expected.Within(run.Recording())
+			}
+			differences := run.Recording().Differences(expected)
+			probe.Printf(s.out, "%s\n", strings.Join(differences, "\n"))
+			return expect("the number of observations that differ from "+p.release.RecordingPath(), len(differences), 0)
 		}})
 	}}
 }
 
-func (s *suite) compareRecordings(observed, expected contract.Recording, isComplete bool) error {
-	if !isComplete {
-		expected = expected.Within(observed)
-	}
-	differences := observed.Differences(expected)
-	if len(differences) == 0 {
-		return nil
-	}
-	probe.Printf(s.out, "%s\n", strings.Join(differences, "\n"))
-	if !isComplete {
-		return fmt.Errorf(
-			"%d observations differ; if Talos or the suite changed, record the scenario %s again",
-			len(differences),
-			CompleteContract,
-		)
-	}
-	file := filepath.Join(s.logs, filepath.Base(contract.RecordingPath))
-	if err := errors.Join(os.MkdirAll(s.logs, 0o700), os.WriteFile(file, []byte(observed.String()), 0o600)); err != nil {
-		return err
-	}
-	return fmt.Errorf("%d observations differ; if Talos or the suite changed, copy %s to %s", len(differences), file, contract.RecordingPath)
+// writeRecording stores the observations beside the logs of the run.
+func (s *suite) writeRecording(r contract.Recording) error {
+	name := strings.TrimSuffix(filepath.Base(s.profile.release.RecordingPath()), ".txt") + ".log"
+	return os.WriteFile(filepath.Join(s.lab.Dir, name), []byte(r.String()), 0o600)
 }
 
 func (s *suite) newContractSuite(first, second *guest.Machine) (*contract.Suite, contract.Recording, error) {
-	expected, err := contract.RealTalos()
+	expected, err := s.profile.release.Recording()
 	if err != nil {
 		return nil, nil, err
 	}
 	run, err := contract.New(contract.Environment{
-		First: s.contractMachine(first), Second: s.contractMachine(second),
-		Endpoint: endpoint, Patch: isolationPatch, ControlPlanePatch: slowEtcdPatch,
+		Release: s.profile.release, First: s.contractMachine(first), Second: s.contractMachine(second), Endpoint: endpoint,
+		Patches: []string{servicesPatch, unusedCNIPatch, s.profile.isolationPatch}, ControlPlanePatch: slowEtcdPatch,
 		HoldInstaller: func(string) func() { return s.network.HoldImages() },
 		Await:         func(ctx context.Context, c func(context.Context) error) error { return s.await(ctx, 2*bootLimit, c) },
 		Expected:      expected, Confirm: 10 * time.Second, Settle: 15 * time.Second, Block: 20 * time.Second,

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
@@ -24,33 +25,75 @@ import (
 // objectsFile holds the resources of a copy. It is written last, so it also marks the copy as complete.
 const objectsFile = "objects.yaml"
 
-// withThreeControlPlanes returns a scenario that starts with the cluster of Getting started. It boots a copy of that cluster, which it
-// first creates if there is none.
-func withThreeControlPlanes(name string, checks func(*suite) []probe.Check) scenario {
-	return scenario{name: name, guests: threeAndSpare, usesHostEtcd: true, checks: func(s *suite) []probe.Check {
-		s.guests = s.guests[:controlPlanes]
-		boot := probe.Check{Name: "three control plane nodes boot from their disks, and form a healthy cluster"}
-		// Three simultaneous boots overload the host for minutes, and a measurement must not include that time.
-		settle := s.throttled(steps(s.healthyControlPlanes(), s.eventually(bootLimit, s.allAPIServersAreReady, s.onAll(hasStayedHealthy))))
-		if _, err := os.Stat(filepath.Join(s.copyDir(), objectsFile)); err == nil {
-			boot.Run = steps(s.loadDisks, s.powerOn, s.loadObjects, settle)
+// A storedCluster is an installed cluster that scenarios boot from a copy of its disks. The first scenario that needs it creates it.
+type storedCluster struct {
+	name         string
+	profile      profile
+	usesHostEtcd bool
+	// The first size guests are installed. The others stay off until a scenario needs them.
+	guests []guest.Spec
+	size   int
+	create func(*suite) []probe.Check
+	// settle waits until the cluster has recovered from its boot.
+	settle func(*suite) func(context.Context) error
+}
+
+// pair has a control plane node with UEFI, a worker with BIOS and GRUB, and a pod network.
+var pair = storedCluster{
+	name: "pair", profile: withPods, guests: []guest.Spec{{}, {BIOS: true}}, size: 2,
+	create: (*suite).installationChecks, settle: (*suite).healthy,
+}
+
+// trio is the cluster of Getting started.
+var trio = storedCluster{
+	name: "trio", profile: withoutPods, usesHostEtcd: true, guests: []guest.Spec{{}, {}, {}, {StaticAddress: true}}, size: controlPlanes,
+	create: (*suite).creationChecks,
+	// Three simultaneous boots overload the host for minutes, and a measurement must not include that time.
+	settle: func(s *suite) func(context.Context) error {
+		return s.throttled(steps(s.healthyControlPlanes(), s.eventually(bootLimit, s.allAPIServersAreReady, s.onAll(hasStayedHealthy))))
+	},
+}
+
+// blank completes a scenario that has the machines of the cluster, with empty disks.
+func (c storedCluster) blank(sc scenario) scenario {
+	checks := sc.checks
+	sc.profile, sc.guests, sc.usesHostEtcd = c.profile, c.guests, c.usesHostEtcd
+	sc.checks = func(s *suite) []probe.Check {
+		s.guests = s.guests[:c.size]
+		return checks(s)
+	}
+	return sc
+}
+
+// booted completes a scenario whose checks start with the running cluster.
+func (c storedCluster) booted(sc scenario) scenario {
+	checks := sc.checks
+	sc.checks = func(s *suite) []probe.Check {
+		dir := s.copyDir(c)
+		boot := probe.Check{Name: "the machines boot from their disks, and form a healthy cluster"}
+		if _, err := os.Stat(filepath.Join(dir, objectsFile)); err == nil {
+			boot.Run = steps(s.loadCopy(dir), c.settle(s))
 			return append([]probe.Check{boot}, checks(s)...)
 		}
-		boot.Run = steps(s.saveCopy, s.powerOn, s.lab.StartProvider, s.lab.AwaitProvider, settle)
-		return append(append(s.creationChecks(), boot), checks(s)...)
-	}}
+		boot.Run = steps(s.saveCopy(c), s.powerOn, s.lab.StartProvider, s.lab.AwaitProvider, c.settle(s))
+		return slices.Concat(c.create(s), []probe.Check{boot}, checks(s))
+	}
+	return c.blank(sc)
 }
 
 // copyDir returns the directory of the copy that fits the images and the settings of the lab. A copy is used only on the day on which it
 // was made, so its certificates are recent.
-func (s *suite) copyDir() string {
-	patches := s.newCluster().Spec.ForProvider.ConfigPatches
-	key := sha256.Sum256(fmt.Append(nil, s.artifacts.Images, patches, lowLoadPatch, s.started.Format(time.DateOnly)))
-	return filepath.Join(s.artifacts.Copies, fmt.Sprintf("%x", key[:8]))
+func (s *suite) copyDir(c storedCluster) string {
+	key := sha256.Sum256(fmt.Append(nil, s.artifacts.Fingerprint, c.profile.patches(), lowLoadPatch, s.started.Format(time.DateOnly)))
+	return filepath.Join(s.artifacts.Copies, c.name, fmt.Sprintf("%x", key[:8]))
 }
 
-// saveCopy stops the provider and the machines, and replaces all earlier copies.
-func (s *suite) saveCopy(ctx context.Context) error {
+// saveCopy returns a step that stops the provider and the machines, and replaces the earlier copy of the cluster.
+func (s *suite) saveCopy(c storedCluster) func(context.Context) error {
+	return func(ctx context.Context) error { return s.saveCopyTo(ctx, s.copyDir(c)) }
+}
+
+func (s *suite) saveCopyTo(ctx context.Context, dir string) error {
 	shutDown := func(ctx context.Context, c *talosclient.Client) error {
 		return c.Shutdown(ctx, talosclient.WithShutdownForce(true))
 	}
@@ -62,8 +105,7 @@ func (s *suite) saveCopy(ctx context.Context) error {
 	if err := steps(s.onAll(shutDown), s.eventually(bootLimit, areOff))(ctx); err != nil {
 		return err
 	}
-	dir := s.copyDir()
-	if err := errors.Join(os.RemoveAll(s.artifacts.Copies), os.MkdirAll(dir, 0o700)); err != nil {
+	if err := errors.Join(os.RemoveAll(filepath.Dir(dir)), os.MkdirAll(dir, 0o700)); err != nil {
 		return err
 	}
 	if err := forEach(s.guests, func(g *guest.Machine) error { return g.SaveStorage(ctx, dir) }); err != nil {
@@ -102,14 +144,13 @@ func (s *suite) backUpObjects(ctx context.Context) ([]byte, error) {
 	return stream, nil
 }
 
-func (s *suite) loadDisks(ctx context.Context) error {
-	return forEach(s.guests, func(g *guest.Machine) error { return g.LoadStorage(ctx, s.copyDir()) })
-}
-
-func (s *suite) loadObjects(ctx context.Context) error {
-	objects, err := os.ReadFile(filepath.Join(s.copyDir(), objectsFile))
-	if err := errors.Join(err, s.create(ctx, s.newProviderConfig())); err != nil {
-		return err
+// loadCopy returns a step that boots the disks of a copy, and creates its resources.
+func (s *suite) loadCopy(dir string) func(context.Context) error {
+	return func(ctx context.Context) error {
+		objects, err := os.ReadFile(filepath.Join(dir, objectsFile))
+		if err := errors.Join(err, forEach(s.guests, func(g *guest.Machine) error { return g.LoadStorage(ctx, dir) })); err != nil {
+			return err
+		}
+		return errors.Join(s.powerOn(ctx), s.create(ctx, s.newProviderConfig()), createAll(ctx, s.kube, objects))
 	}
-	return s.manage(ctx, objects)
 }

@@ -48,9 +48,8 @@ type suite struct {
 	kube client.Client
 	out  io.Writer
 	// root is the root of the source tree.
-	root string
-	// logs is the directory for results that outlast the run.
-	logs string
+	root    string
+	profile profile
 	// reported is the last printed state of each condition.
 	reported      map[string]string
 	contractSteps int
@@ -68,14 +67,14 @@ type suite struct {
 // Run starts the lab, runs one scenario and stops the lab. The process must have been started by guest.RunIsolated.
 func Run(ctx context.Context, o Options) (err error) {
 	s := &suite{
-		artifacts: o.Artifacts, out: o.Out, root: o.Root, logs: o.Logs, reported: map[string]string{}, contractSteps: o.ContractSteps,
+		artifacts: o.Artifacts, out: o.Out, root: o.Root, reported: map[string]string{}, contractSteps: o.ContractSteps,
 		namespace: "default", started: time.Now(),
 	}
 	scenario, err := findScenario(o.Scenario)
 	if err != nil {
 		return err
 	}
-	scenario = scenario.withInstallation()
+	s.profile = scenario.profile
 	private, err := guest.ClaimNamespace(ctx, o.Artifacts)
 	if err != nil {
 		return err

@@ -7,10 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -48,7 +46,7 @@ encryption: {provider: luks2, keys: [{slot: 0, nodeID: {}, lockToState: true}]}
 
 // encryption verifies key changes and user volumes on an encrypted worker. Talos rejects a nodeID key for the default UUIDs of the lab.
 var encryption = scenario{
-	name: "encryption", guests: []guest.Spec{{}, {UUID: "7b1e5c92-3fa4-4d68-9c07-e2a6d1f3b845"}},
+	name: "encryption", profile: withoutPods, guests: []guest.Spec{{}, {UUID: "7b1e5c92-3fa4-4d68-9c07-e2a6d1f3b845"}},
 	checks: func(s *suite) []probe.Check {
 		return s.fromMaintenanceMode(append(s.keyChecks(), s.volumeChecks()...))
 	},
@@ -87,9 +85,9 @@ func (s *suite) keyChecks() []probe.Check {
 			Name: "a key that Talos cannot enroll stops the rollout, and the working key cannot be removed",
 			Run: steps(
 				s.setKeys(secondKey+", "+unenrollableKey, secondKey),
-				s.eventually(rolloutLimit, s.workerReports(v1alpha1.TypeConfigApplied, reasons.KeyNotEnrolled, "STATE", "slot 2")),
+				s.eventually(rolloutLimit, s.reports(workerName, v1alpha1.TypeConfigApplied, reasons.KeyNotEnrolled, "STATE", "slot 2")),
 				s.setKeys(unenrollableKey, secondKey),
-				s.eventually(bootLimit, s.workerReports(v1alpha1.TypeConfigApplied, reasons.ConfigRejected, "STATE")), rotated[0],
+				s.eventually(bootLimit, s.reports(workerName, v1alpha1.TypeConfigApplied, reasons.ConfigRejected, "STATE")), rotated[0],
 			),
 		},
 		{
@@ -105,17 +103,14 @@ func (s *suite) keyChecks() []probe.Check {
 func (s *suite) volumeChecks() []probe.Check {
 	worker := s.worker()
 	wipe := func(label string) func(context.Context) error {
-		patch := fmt.Appendf(nil, `{"spec":{"forProvider":{"reset":{"wipe":[%q]}}}}`, label)
-		return func(ctx context.Context) error {
-			return s.kube.Patch(ctx, &v1alpha1.TalosMachine{ObjectMeta: s.objectMeta(workerName)}, client.RawPatch(types.MergePatchType, patch))
-		}
+		return s.editMachine(workerName, fmt.Sprintf(`{"reset":{"wipe":[%q]}}`, label))
 	}
 	return []probe.Check{
 		{
 			Name: "the removal waits for a volume that it would make unreadable, and for a label that the machine lacks",
 			Run: steps(
-				s.eventually(bootLimit, s.workerReports(v1alpha1.TypeRemovable, reasons.VolumeNotListed, "u-locked")),
-				wipe("u-lokced"), s.eventually(bootLimit, s.workerReports(v1alpha1.TypeRemovable, reasons.VolumeNotFound, "u-lokced")),
+				s.eventually(bootLimit, s.reports(workerName, v1alpha1.TypeRemovable, reasons.VolumeNotListed, "u-locked")),
+				wipe("u-lokced"), s.eventually(bootLimit, s.reports(workerName, v1alpha1.TypeRemovable, reasons.VolumeNotFound, "u-lokced")),
 				wipe("u-locked"), s.removeWorker(),
 			),
 		},
@@ -123,7 +118,7 @@ func (s *suite) volumeChecks() []probe.Check {
 			Name: "the file on the user volume is readable after a reinstall",
 			Run: steps(
 				s.createCluster, s.eventually(rolloutLimit, s.on(worker, isReady, hasFile(keptFile, keptContent))), s.healthy(),
-				s.eventually(bootLimit, s.hasSlots("u-locked", "0"), s.workerReports(v1alpha1.TypeRemovable, reasons.VolumeNotListed, "u-locked")),
+				s.eventually(bootLimit, s.hasSlots("u-locked", "0"), s.reports(workerName, v1alpha1.TypeRemovable, reasons.VolumeNotListed, "u-locked")),
 			),
 		},
 	}
@@ -158,18 +153,6 @@ func (s *suite) hasSlots(label, want string) condition {
 			return err
 		}
 		return expect("the list of key slots of "+label, slots, want)
-	}
-}
-
-// workerReports is met when a condition of the worker has the reason, and all words in its message.
-func (s *suite) workerReports(kind xpv2.ConditionType, reason string, words ...string) condition {
-	return func(ctx context.Context) error {
-		m := &v1alpha1.TalosMachine{}
-		if err := s.kube.Get(ctx, s.objectKey(workerName), m); err != nil {
-			return err
-		}
-		c := m.GetCondition(kind)
-		return errors.Join(expect("the reason of "+string(kind), string(c.Reason), reason), probe.ContainsAll(c.Message, words...))
 	}
 }
 

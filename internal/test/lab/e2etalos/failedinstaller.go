@@ -14,10 +14,10 @@ import (
 )
 
 // failedInstaller verifies the recovery from a failed installer, and the upgrade of a reset machine that has the earlier version.
-var failedInstaller = scenario{name: "failed-installer", checks: func(s *suite) []probe.Check {
+var failedInstaller = pair.booted(scenario{name: "failed-installer", needsNextPatch: true, checks: func(s *suite) []probe.Check {
 	current, next := s.artifacts.Talos, s.artifacts.NextPatchTalos
 	swapInstallers := func(context.Context) error {
-		s.network.SwapImages("installer:"+next, talosimage.FailingInstaller)
+		s.network.SwapImages(talosimage.FactoryInstaller(next), talosimage.FailingInstaller)
 		return nil
 	}
 	var before revision
@@ -29,7 +29,8 @@ var failedInstaller = scenario{name: "failed-installer", checks: func(s *suite) 
 				s.eventually(queryTimeout, s.on(s.controlPlane(), before.read)),
 				swapInstallers,
 				s.edit(func(p *v1alpha1.TalosClusterParameters) { p.Versions.Talos = next }),
-				s.eventually(rolloutLimit, s.on(s.controlPlane(), before.hasRebooted, runsTalos(current)), s.isRolledBack(controlPlaneName)),
+				s.eventually(rolloutLimit, s.on(s.controlPlane(), before.hasRebooted, runsTalos(current)),
+					s.reports(controlPlaneName, v1alpha1.TypeConfigApplied, reasons.RolledBack)),
 			),
 		},
 		{
@@ -69,17 +70,7 @@ var failedInstaller = scenario{name: "failed-installer", checks: func(s *suite) 
 			),
 		},
 	}
-}}
-
-func (s *suite) isRolledBack(name string) condition {
-	return func(ctx context.Context) error {
-		m := &v1alpha1.TalosMachine{}
-		if err := s.kube.Get(ctx, s.objectKey(name), m); err != nil {
-			return err
-		}
-		return expect("the reason of ConfigApplied", m.GetCondition(v1alpha1.TypeConfigApplied).Reason, reasons.RolledBack)
-	}
-}
+}})
 
 // isOutdated is met when the presence of the taint for an outdated image on a Node is as wanted.
 func (s *suite) isOutdated(name string, want bool) condition {

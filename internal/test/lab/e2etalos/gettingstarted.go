@@ -28,24 +28,14 @@ import (
 // controlPlanes is the size of the cluster of Getting started, without its workers.
 const controlPlanes = 3
 
-// threeAndSpare are the guests of that cluster, and a replacement that stays off until a scenario needs it.
-var threeAndSpare = []guest.Spec{{}, {}, {}, {StaticAddress: true}}
-
 // lowLoadPatch reduces the periodic work of a control plane node, so that three emulated machines fit on two cores.
-const lowLoadPatch = `machine:
-  kubelet:
-    extraArgs:
-      housekeeping-interval: 5m
-cluster:
-  etcd:
-    extraArgs:
-      backend-batch-interval: 5s
-      log-level: error
+const lowLoadPatch = `cluster: {etcd: {extraArgs: {backend-batch-interval: 5s, log-level: error}}}
+---
+{apiVersion: v1alpha1, kind: KubeletConfig, extraArgs: {housekeeping-interval: 5m}}
 `
 
 // gettingStarted creates three control plane nodes behind a virtual IP, with the commands of the manual.
-var gettingStarted = scenario{name: "getting-started", guests: threeAndSpare, usesHostEtcd: true, checks: func(s *suite) []probe.Check {
-	s.guests = s.guests[:controlPlanes]
+var gettingStarted = trio.blank(scenario{name: "getting-started", checks: func(s *suite) []probe.Check {
 	var failures failureWatch
 	var polls outageMeter
 	return slices.Concat([]probe.Check{{Name: "the lab watches for errors", Run: failures.start(s)}}, s.creationChecks(), []probe.Check{
@@ -53,10 +43,10 @@ var gettingStarted = scenario{name: "getting-started", guests: threeAndSpare, us
 			Name: "kubectl lists the Nodes through the virtual IP, with the kubeconfig from ichorctl",
 			Run:  steps(s.pollEndpoint(&polls), s.listNodesAsInManual, polls.stop(s.out, movedEndpointLimit)),
 		},
-		{Name: "the machines shut down, and other scenarios get a copy", Run: steps(failures.stop, s.saveCopy)},
+		{Name: "the machines shut down, and other scenarios get a copy", Run: steps(failures.stop, s.saveCopy(trio))},
 		{Name: "the installation has shown no error", Run: failures.check},
 	})
-}}
+}})
 
 // creationChecks installs all guests under test as control plane nodes behind the virtual IP.
 func (s *suite) creationChecks() []probe.Check {

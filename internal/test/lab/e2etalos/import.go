@@ -20,29 +20,33 @@ import (
 )
 
 // importCluster verifies that the provider adopts a cluster that was created as with talosctl, and does not change it.
-var importCluster = scenario{name: "import", guests: make([]guest.Spec, 1), checks: func(s *suite) []probe.Check {
-	return s.fromMaintenanceMode(s.adoptionChecks(s.generateConfig, s.runImport))
-}}
+var importCluster = scenario{
+	name: "import", profile: previousMinor, guests: []guest.Spec{{PreviousMinor: true}},
+	checks: func(s *suite) []probe.Check {
+		return s.fromMaintenanceMode(s.adoptionChecks(s.generateConfig, s.runImport))
+	},
+}
 
 // generateConfig writes the files of talosctl gen config, with the same library calls and defaults.
 func (s *suite) generateConfig(dir string) error {
-	version, err := config.ParseContractFromVersion(s.artifacts.Talos)
+	version, err := config.ParseContractFromVersion(s.artifacts.PreviousTalos)
 	if err != nil {
 		return err
 	}
 	patches, err := configpatcher.LoadPatches([]string{
-		isolationPatch, "cluster: {network: {cni: {name: none}}}", contract.MinimalControlPlanePatch, slowEtcdPatch,
+		servicesPatch, isolationFields, unusedCNIPatch, "cluster: {network: {cni: {name: none}}}",
+		contract.Previous.MinimalControlPlanePatch, slowEtcdPatch,
 	})
 	if err != nil {
 		return err
 	}
 	generated, err := bundle.NewBundle(
-		bundle.WithVerbose(false), bundle.WithPatch(patches[:2]), bundle.WithPatchControlPlane(patches[2:]),
+		bundle.WithVerbose(false), bundle.WithPatch(patches[:4]), bundle.WithPatchControlPlane(patches[4:]),
 		bundle.WithInputOptions(&bundle.InputOptions{
 			ClusterName: clusterName, Endpoint: endpoint, KubeVersion: strings.TrimPrefix(talosimage.Kubernetes, "v"),
 			GenOptions: []generate.Option{
 				generate.WithVersionContract(version), generate.WithDNSDomain("cluster.local"), generate.WithClusterDiscovery(true),
-				generate.WithInstallDisk(guest.Disk), generate.WithInstallImage("ghcr.io/siderolabs/installer:" + s.artifacts.Talos),
+				generate.WithInstallDisk(guest.Disk), generate.WithInstallImage("ghcr.io/siderolabs/installer:" + s.artifacts.PreviousTalos),
 				generate.WithEndpointList([]string{s.controlPlane().Address.String()}),
 			},
 		}),

@@ -3,63 +3,161 @@ package e2etalos
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
+	"time"
 
+	"github.com/cosi-project/runtime/pkg/safe"
 	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
+	"github.com/siderolabs/talos/pkg/machinery/resources/runtime"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// installationChecks installs a cluster of one control plane node and one worker.
+// tryTimeout is longer than the five minutes after which Talos reverts an unconfirmed change of the provider.
+const tryTimeout = 5*time.Minute + 15*time.Second
+
+// installationChecks installs a control plane node, and a worker if there is a second guest.
 func (s *suite) installationChecks() []probe.Check {
 	return []probe.Check{
+		s.firstBoot(),
 		{
-			Name: "two machines with empty disks boot into maintenance mode",
-			Run:  steps(s.powerOn, s.eventually(bootLimit, inMaintenance(s.controlPlane()), inMaintenance(s.worker()))),
-		},
-		{
-			Name: "the provider installs Talos, and both machines boot the installed system",
+			Name: "the provider installs Talos, and the machines boot the installed system",
 			Run:  steps(s.createCluster, s.eventually(rolloutLimit, s.onAll(bootedFromDisk, hasConfigFromDisk))),
 		},
 		{Name: "the provider bootstraps etcd", Run: s.eventually(bootLimit, s.on(s.controlPlane(), hasVoters(1)))},
-		{Name: "the published kubeconfig works, and both Nodes are Ready", Run: s.healthy()},
+		{Name: "the published kubeconfig works, and the Nodes are Ready", Run: s.healthy()},
 	}
 }
 
-// install verifies that a new cluster has no drift. The restart makes the provider compare both machines, which it rarely does while idle.
-var install = scenario{name: "install", checks: func(s *suite) []probe.Check {
-	var controlPlane, worker revision
+func (s *suite) firstBoot() probe.Check {
+	var booted []condition
+	for _, g := range s.guests {
+		booted = append(booted, inMaintenance(g))
+	}
+	return probe.Check{Name: "the machines with empty disks boot into maintenance mode", Run: steps(s.powerOn, s.eventually(bootLimit, booted...))}
+}
+
+// install creates a cluster despite wrong installers and an older boot medium, and verifies that a change without a reboot is permanent.
+var install = pair.blank(scenario{name: "install", needsPreviousMinor: true, checks: func(s *suite) []probe.Check {
+	return slices.Concat([]probe.Check{s.firstBoot()}, s.wrongInstallerChecks(), s.olderMediumChecks(), s.liveChangeChecks(), []probe.Check{
+		{Name: "the machines shut down, and other scenarios get a copy", Run: s.saveCopy(pair)},
+	})
+}})
+
+// wrongInstallerChecks leave a control plane node, and a worker in maintenance mode. The installer of Talos 1.14 runs in stage booting,
+// and retries within the same boot.
+func (s *suite) wrongInstallerChecks() []probe.Check {
+	version := s.artifacts.Talos
+	add := func(name string, role v1alpha1.MachineRole, g *guest.Machine) func(context.Context) error {
+		m := s.newMachine(name, role, g)
+		m.Spec.ForProvider.Installer = &v1alpha1.Installer{Image: "registry.example.org/missing:" + version}
+		return func(ctx context.Context) error { return s.create(ctx, s.newProviderConfig(), s.newCluster(), m) }
+	}
 	return []probe.Check{
 		{
-			Name: "a restarted provider finds no drift and changes no machine for two poll intervals",
+			Name: "an installer that does not exist fails in stage booting",
+			Run: steps(add(controlPlaneName, v1alpha1.RoleControlPlane, s.controlPlane()),
+				s.eventually(bootLimit, s.on(s.controlPlane(), hasFailedInstaller, inStage(runtime.MachineStageBooting)))),
+		},
+		{
+			Name: "the control plane node installs the corrected image, and etcd is bootstrapped",
+			Run: steps(s.editMachine(controlPlaneName, `{"installer":null}`),
+				s.eventually(rolloutLimit, s.on(s.controlPlane(), bootedFromDisk, hasConfigFromDisk, runsTalos(version), hasVoters(1)))),
+		},
+		{
+			Name: "the removal of a worker whose installer fails returns it to maintenance mode",
+			Run: steps(s.eventually(bootLimit, s.hasNodes(controlPlaneName)), add(workerName, v1alpha1.RoleWorker, s.worker()),
+				s.eventually(bootLimit, s.on(s.worker(), hasFailedInstaller)), s.removeWorker()),
+		},
+	}
+}
+
+// olderMediumChecks add the worker. Its boot medium rejects the documents of the isolation patch, so it has its own patch at first.
+func (s *suite) olderMediumChecks() []probe.Check {
+	worker, medium := s.worker(), s.artifacts.PreviousTalos
+	changeMedium := func(context.Context) error {
+		err := worker.PowerOff()
+		worker.Medium = medium
+		return errors.Join(err, worker.PowerOn())
+	}
+	isolate := func(scope v1alpha1.PatchScope) func(context.Context) error {
+		return s.edit(func(p *v1alpha1.TalosClusterParameters) {
+			i := slices.IndexFunc(p.ConfigPatches, func(c v1alpha1.ClusterConfigPatch) bool { return c.Inline == isolationDocuments })
+			p.ConfigPatches[i].Scope = scope
+		})
+	}
+	m := s.newMachine(workerName, v1alpha1.RoleWorker, worker)
+	m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{{Inline: isolationFields}}
+	return []probe.Check{
+		{
+			Name: "the worker installs Talos " + s.artifacts.Talos + " from a boot medium with " + medium,
+			Run: steps(changeMedium, s.eventually(bootLimit, insecurely(worker, runsTalos(medium))), isolate(v1alpha1.PatchScopeControlPlane),
+				func(ctx context.Context) error { return s.create(ctx, m) },
+				s.eventually(rolloutLimit, s.on(worker, bootedFromDisk, runsTalos(s.artifacts.Talos)))),
+		},
+		{
+			Name: "it receives the configuration form of the cluster, and the cluster is healthy",
+			Run: steps(s.editMachine(workerName, `{"configPatches":null}`), isolate(v1alpha1.PatchScopeAll),
+				s.eventually(rolloutLimit, s.on(worker, hasDocument("KubeletConfig", true))), s.healthy()),
+		},
+	}
+}
+
+// liveChangeChecks restart the provider, so that it compares both machines. It rarely does that while it is idle.
+func (s *suite) liveChangeChecks() []probe.Check {
+	applied := hasFile("/proc/sys/vm/max_map_count", "1000000")
+	var controlPlane, worker revision
+	record := s.eventually(queryTimeout, s.on(s.controlPlane(), controlPlane.read), s.on(s.worker(), worker.read))
+	return []probe.Check{
+		{
+			Name: "a sysctl patch reaches both machines without a reboot",
 			Run: steps(
-				s.eventually(queryTimeout, s.on(s.controlPlane(), controlPlane.read), s.on(s.worker(), worker.read)),
-				func(context.Context) error { return s.lab.KillProvider() },
-				s.lab.StartProvider,
-				s.lab.AwaitProvider,
-				func(ctx context.Context) error { return s.pause(ctx, 2*providerPoll) },
+				record, s.setPatch("sysctl", v1alpha1.PatchScopeAll, `machine: {sysctls: {vm.max_map_count: "1000000"}}`),
+				s.eventually(rolloutLimit, s.settled),
+				s.eventually(queryTimeout, s.on(s.controlPlane(), applied, controlPlane.isSameBoot), s.on(s.worker(), applied, worker.isSameBoot)),
+			),
+		},
+		{
+			Name: "neither a restarted provider nor the try timeout changes a machine",
+			Run: steps(
+				record, func(context.Context) error { return s.lab.KillProvider() }, s.lab.StartProvider, s.lab.AwaitProvider,
+				func(ctx context.Context) error { return s.pause(ctx, tryTimeout) },
 				s.eventually(queryTimeout, s.settled, s.on(s.controlPlane(), controlPlane.isCurrent), s.on(s.worker(), worker.isCurrent)),
 			),
 		},
+		{
+			Name: "both machines have the change after a power cut, while the provider is stopped",
+			Run:  steps(s.afterPowerCut(s.onAll(applied, hasConfigFromDisk)), s.healthy()),
+		},
 	}
-}}
+}
+
+func hasFailedInstaller(ctx context.Context, c *talosclient.Client) error {
+	install, err := safe.StateGetByID[*runtime.UnattendedInstallStatus](ctx, c.COSI, runtime.UnattendedInstallStatusID)
+	if err != nil {
+		return err
+	}
+	return expect("the phase of the installation", install.TypedSpec().Phase, runtime.UnattendedInstallPhaseFailed)
+}
 
 // healthy returns a step that waits until Talos, Kubernetes and the provider all report a healthy cluster.
 func (s *suite) healthy() func(context.Context) error {
-	return s.eventually(bootLimit, s.onAll(isReady), s.hasNodes(controlPlaneName, workerName), s.observedCurrentBoots, s.settled)
+	return s.eventually(bootLimit,
+		s.onAll(isReady), s.hasNodes(s.machineNames()...), s.hasReadyDaemonSets, s.observedCurrentBoots, s.settled)
 }
 
 // observedCurrentBoots is met when the provider reports the current boot ID of each machine, so its status is not from before a reboot.
 func (s *suite) observedCurrentBoots(ctx context.Context) error {
-	for name, g := range map[string]*guest.Machine{controlPlaneName: s.controlPlane(), workerName: s.worker()} {
+	for i, name := range s.machineNames() {
 		m := &v1alpha1.TalosMachine{}
 		if err := s.kube.Get(ctx, s.objectKey(name), m); err != nil {
 			return err
 		}
 		reported := revision{bootID: m.Status.AtProvider.BootID}
-		if err := s.on(g, reported.isSameBoot)(ctx); err != nil {
+		if err := s.on(s.guests[i], reported.isSameBoot)(ctx); err != nil {
 			return err
 		}
 	}

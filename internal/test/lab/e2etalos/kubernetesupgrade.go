@@ -20,7 +20,7 @@ import (
 const doubleWait = "PROVIDER_ICHOR_WAIT=30s"
 
 // kubernetesUpgrade verifies that a Kubernetes patch upgrade is permanent.
-var kubernetesUpgrade = scenario{name: "kubernetes-upgrade", providerEnv: []string{doubleWait}, checks: func(s *suite) []probe.Check {
+var kubernetesUpgrade = pair.booted(scenario{name: "kubernetes-upgrade", providerEnv: []string{doubleWait}, checks: func(s *suite) []probe.Check {
 	const version = talosimage.NextKubernetes
 	return []probe.Check{
 		{
@@ -37,7 +37,7 @@ var kubernetesUpgrade = scenario{name: "kubernetes-upgrade", providerEnv: []stri
 		},
 		{Name: "the cluster is healthy with the new version", Run: steps(s.healthy(), s.eventually(queryTimeout, s.runsKubernetes(version)))},
 	}
-}}
+}})
 
 // runsKubernetes is met when the API server and all kubelets report a version.
 func (s *suite) runsKubernetes(want string) condition {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"k8s.io/client-go/rest"
-	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
@@ -115,11 +114,7 @@ func (s *suite) allAPIServersAreReady(ctx context.Context) error {
 
 // apiClient returns a client that opens a connection for each request, and the server of the published kubeconfig.
 func (s *suite) apiClient(ctx context.Context) (*http.Client, string, error) {
-	kubeconfig, err := s.credential(ctx, "kubeconfig")
-	if err != nil {
-		return nil, "", err
-	}
-	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
+	config, err := s.workloadConfig(ctx)
 	if err != nil {
 		return nil, "", err
 	}

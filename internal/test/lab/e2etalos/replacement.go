@@ -18,7 +18,11 @@ import (
 
 // replaceHolder verifies the replacement of the healthy control plane node that holds the virtual IP. It uses only two machines, so that
 // the measured outage includes etcd, and no machine waits for a CPU.
-var replaceHolder = scenario{name: "replace-holder", guests: []guest.Spec{{}, {StaticAddress: true}}, checks: func(s *suite) []probe.Check {
+var replaceHolder = scenario{
+	name: "replace-holder", profile: withoutPods, guests: []guest.Spec{{}, {StaticAddress: true}}, checks: (*suite).replaceHolderChecks,
+}
+
+func (s *suite) replaceHolderChecks() []probe.Check {
 	s.guests = s.guests[:1]
 	var polls outageMeter
 	var holder *guest.Machine
@@ -37,10 +41,10 @@ var replaceHolder = scenario{name: "replace-holder", guests: []guest.Spec{{}, {S
 		},
 		probe.Check{Name: "the Kubernetes API was unavailable for at most 10 seconds", Run: polls.stop(s.out, movedEndpointLimit)},
 	)
-}}
+}
 
 // replaceFailed verifies the replacement of a control plane node that loses power while it holds the virtual IP.
-var replaceFailed = withThreeControlPlanes("replace-failed", func(s *suite) []probe.Check {
+var replaceFailed = trio.booted(scenario{name: "replace-failed", checks: func(s *suite) []probe.Check {
 	var polls outageMeter
 	var failed *guest.Machine
 	patch := func(ctx context.Context, format string, args ...any) error {
@@ -78,7 +82,7 @@ var replaceFailed = withThreeControlPlanes("replace-failed", func(s *suite) []pr
 		},
 		{Name: "the Kubernetes API was unavailable only until the lease expired", Run: polls.stop(s.out, lostEndpointLimit)},
 	}
-})
+}})
 
 func (s *suite) spare() *guest.Machine { return s.network.Machines[len(s.network.Machines)-1] }
 

@@ -5,23 +5,31 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/informers"
-	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
 // restore verifies that a snapshot of the guests' etcd restores Kubernetes objects.
-var restore = scenario{name: "restore", checks: func(s *suite) []probe.Check {
+var restore = pair.booted(scenario{name: "restore", checks: func(s *suite) []probe.Check {
 	var before, after marker
 	var snapshot string
-	var cached corelisters.ConfigMapNamespaceLister
+	var worker revision
+	var calls outageMeter
+	processes := map[string]bool{}
+	watches := func(m *marker, want bool) condition {
+		return web.answers(s.worker(), "/watched", func(names string) error {
+			return expect(fmt.Sprintf("the presence of ConfigMap %s in the informer of a pod", *m), strings.Contains(names, string(*m)), want)
+		})
+	}
+	noteProcesses := web.answers(s.worker(), "/started", func(at string) error { processes[at] = true; return nil })
 	return []probe.Check{
+		s.deployWeb(),
 		{
 			Name: "an EtcdSnapshot operation stores a snapshot between the creation of two ConfigMaps",
 			Run: steps(s.createMarker(&before), func(ctx context.Context) error {
@@ -36,12 +44,11 @@ var restore = scenario{name: "restore", checks: func(s *suite) []probe.Check {
 				return nil
 			}, s.createMarker(&after)),
 		},
-		{Name: "an informer has both ConfigMaps", Run: func(ctx context.Context) (err error) {
-			if cached, err = s.watchMarkers(ctx); err != nil {
-				return err
-			}
-			return s.eventually(bootLimit, isCached(&cached, &before, true), isCached(&cached, &after, true))(ctx)
-		}},
+		{
+			Name: "the informers of both pods have both ConfigMaps",
+			Run: steps(s.eventually(bootLimit, watches(&before, true), watches(&after, true), noteProcesses, s.on(s.worker(), worker.read)),
+				s.pollWeb(&calls)),
+		},
 		{
 			Name: "after an EtcdRestore operation, only the first ConfigMap exists",
 			Run: steps(
@@ -52,12 +59,19 @@ var restore = scenario{name: "restore", checks: func(s *suite) []probe.Check {
 			),
 		},
 		{
-			Name: "the same informer has only the first ConfigMap",
-			Run:  s.eventually(bootLimit, isCached(&cached, &before, true), isCached(&cached, &after, false)),
+			Name: "the informers have only the first ConfigMap, although neither the worker nor its pod has restarted",
+			Run: s.eventually(bootLimit, watches(&before, true), watches(&after, false), s.on(s.worker(), worker.isSameBoot),
+				func(ctx context.Context) error {
+					isOld := false
+					err := web.answers(s.worker(), "/started", func(at string) error { isOld = isOld || processes[at]; return nil })(ctx)
+					return errors.Join(err, expect("the survival of a process from before the restore", isOld, true))
+				}),
 		},
-		{Name: "the restored cluster is healthy", Run: s.healthy()},
+		{Name: "the restored cluster is healthy", Run: steps(s.healthy(), s.eventually(bootLimit, s.isAvailable(web)))},
+		// While the Kubernetes API is down, kube-proxy keeps the endpoint on the control plane node, so half of the requests fail.
+		{Name: "the Service has answered throughout", Run: calls.stop(s.out, 3*serviceLimit)},
 	}
-}}
+}})
 
 func (s *suite) restoreEtcd(ctx context.Context, p v1alpha1.RestoreParameters) error {
 	c, err := s.cluster(ctx)
@@ -77,25 +91,6 @@ func (s *suite) restoreEtcd(ctx context.Context, p v1alpha1.RestoreParameters) e
 }
 
 var isRecent = regexp.MustCompile(`, \d+m old`)
-
-// watchMarkers starts an informer that runs until the lab ends.
-func (s *suite) watchMarkers(ctx context.Context) (corelisters.ConfigMapNamespaceLister, error) {
-	c, err := s.workload(ctx)
-	if err != nil {
-		return nil, err
-	}
-	factory := informers.NewSharedInformerFactoryWithOptions(c, 0, informers.WithNamespace(metav1.NamespaceDefault))
-	lister := factory.Core().V1().ConfigMaps().Lister()
-	factory.Start(nil)
-	return lister.ConfigMaps(metav1.NamespaceDefault), nil
-}
-
-func isCached(l *corelisters.ConfigMapNamespaceLister, m *marker, want bool) condition {
-	return func(context.Context) error {
-		_, err := (*l).Get(string(*m))
-		return expect(fmt.Sprintf("the presence of ConfigMap %s in the informer", *m), err == nil, want)
-	}
-}
 
 // A marker is the name of a ConfigMap in the guests' cluster.
 type marker string

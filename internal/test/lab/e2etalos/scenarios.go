@@ -12,14 +12,14 @@ import (
 
 // A scenario is a named sequence of checks. It has its own lab, so it depends on no other scenario.
 type scenario struct {
-	name string
-	// guests are powered off and have empty disks when the checks start. If guests is nil, the checks start with a newly installed cluster
-	// of one control plane node and one worker.
+	name    string
+	profile profile
+	// guests are powered off and have empty disks when the checks start.
 	guests []guest.Spec
-	// bios makes the guests of the standard installation boot with BIOS and GRUB.
-	bios bool
 	// usesHostEtcd keeps the Kubernetes data on the host. Three emulated etcd members on two cores are too slow to start an API server.
 	usesHostEtcd bool
+	// needsPreviousMinor and needsNextPatch add images. The first is implied by the profile previousMinor.
+	needsPreviousMinor, needsNextPatch bool
 	// providerEnv is added to the environment of the provider, as KEY=value.
 	providerEnv []string
 	// checks returns the checks without running them. They may share state through the closure.
@@ -27,13 +27,13 @@ type scenario struct {
 }
 
 var scenarios = []scenario{
-	install, unattendedInstall, liveChange, networkCut, reboot, rotateCA, restore, kubernetesUpgrade, talosUpgrade, failedInstaller,
-	restoreSurvivor, removal, encryption, sharedHardware, importCluster, contractChanges, contractEtcd,
-	gettingStarted, rollingReboot, replaceHolder, replaceFailed, firewall, selfManaged,
+	install, reboot, firewall, rotateCA, restore, kubernetesUpgrade, talosUpgrade, failedInstaller,
+	restoreSurvivor, removal, encryption, sharedHardware, importCluster, currentContract,
+	gettingStarted, rollingReboot, replaceHolder, replaceFailed, selfManaged, previousContract,
 }
 
-// Scenarios returns the names of the scenarios that run by default. They exclude CompleteContract, because two of them cover it.
-func Scenarios() []string {
+// AllScenarios returns the names of all scenarios.
+func AllScenarios() []string {
 	var names []string
 	for _, s := range scenarios {
 		names = append(names, s.name)
@@ -41,36 +41,36 @@ func Scenarios() []string {
 	return names
 }
 
+// Scenarios returns the names of the scenarios that run by default. The recording of the previous Talos version is renewed on request.
+func Scenarios() []string {
+	return slices.DeleteFunc(AllScenarios(), func(name string) bool { return name == previousContract.name })
+}
+
 // ImageOptions returns the options for the images that the named scenarios need.
 func ImageOptions(names []string) talosimage.Options {
-	nextMinor := slices.Contains(names, talosUpgrade.name) || slices.Contains(names, unattendedInstall.name)
-	return talosimage.Options{Host: guest.Host, NextMinor: nextMinor}
+	o := talosimage.Options{Host: guest.Host}
+	for _, s := range scenarios {
+		if slices.Contains(names, s.name) {
+			o.PreviousMinor = o.PreviousMinor || s.needsPreviousMinor || s.profile == previousMinor
+			o.NextPatch = o.NextPatch || s.needsNextPatch
+		}
+	}
+	return o
 }
 
 // Tools returns the programs that the named scenarios need in addition to the images.
 func Tools(names []string) []tools.Tool {
 	if slices.Contains(names, selfManagedName) {
-		return []tools.Tool{tools.Talosctl, tools.Crossplane}
+		return []tools.Tool{talosimage.Talosctl, tools.Crossplane}
 	}
 	return nil
 }
 
 func findScenario(name string) (scenario, error) {
-	for _, s := range append([]scenario{completeContract}, scenarios...) {
+	for _, s := range scenarios {
 		if s.name == name {
 			return s, nil
 		}
 	}
 	return scenario{}, fmt.Errorf("there is no scenario %q", name)
-}
-
-// withInstallation returns a scenario with the guests and the checks that install its cluster, unless it has its own guests.
-func (sc scenario) withInstallation() scenario {
-	if sc.guests != nil {
-		return sc
-	}
-	installed := sc
-	installed.guests = slices.Repeat([]guest.Spec{{BIOS: sc.bios}}, 2)
-	installed.checks = func(s *suite) []probe.Check { return append(s.installationChecks(), sc.checks(s)...) }
-	return installed
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab/crossplane"
 	"github.com/maesh/provider-ichor/internal/test/lab/guest"
-	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
 	"github.com/maesh/provider-ichor/internal/test/lab/tools"
@@ -26,34 +25,31 @@ import (
 
 const selfManagedName = "self-managed"
 
-// endpointRoutingPatch makes the API server call webhooks at their pod addresses, because the lab has no kube-proxy.
-const endpointRoutingPatch = `cluster: {apiServer: {extraArgs: {enable-aggregator-routing: "true"}}}`
+// installScript installs the provider from a release, with one replica, because the emulated machine has one CPU.
+const installScript = `kubectl apply -f dist/runtimeconfig.yaml
+kubectl patch deploymentruntimeconfig provider-ichor --type=json \
+  -p '[{op: replace, path: /spec/deploymentTemplate/spec/replicas, value: 1}]'
+kubectl apply -f dist/provider.yaml -f dist/disruptionbudget.yaml`
 
-// installScript installs the provider from a release. The lab has no pod network, so the provider runs one replica in the host network.
-var installScript = fmt.Sprintf(`kubectl label namespace crossplane-system pod-security.kubernetes.io/enforce=privileged
-kubectl apply -f dist/runtimeconfig.yaml
-kubectl patch deploymentruntimeconfig provider-ichor --type=json -p '
-- {op: replace, path: /spec/deploymentTemplate/spec/replicas, value: 1}
-- {op: add, path: /spec/deploymentTemplate/spec/template/spec/hostNetwork, value: true}
-- op: add
-  path: /spec/deploymentTemplate/spec/template/spec/containers/0/env
-  value: [{name: KUBERNETES_SERVICE_HOST, value: %s}, {name: KUBERNETES_SERVICE_PORT, value: "%d"}]'
-kubectl apply -f dist/provider.yaml -f dist/disruptionbudget.yaml`, guest.Host, guest.EndpointPort)
+// selfManaged creates a cluster of one machine with talosctl. Its kubelet then runs the released provider in the pod network, and the
+// provider reboots that machine.
+var selfManaged = scenario{
+	name: selfManagedName, profile: withPods, guests: make([]guest.Spec, 1), usesHostEtcd: true, checks: (*suite).selfManagedChecks,
+}
 
-// selfManaged creates a cluster of one machine with talosctl. Its kubelet then runs the released provider, which reboots that machine.
-var selfManaged = scenario{name: selfManagedName, guests: make([]guest.Spec, 1), usesHostEtcd: true, checks: func(s *suite) []probe.Check {
+func (s *suite) selfManagedChecks() []probe.Check {
 	c, g := &selfManagedCluster{suite: s}, s.controlPlane()
 	s.files = filepath.Join(s.lab.Dir, "rendered")
 	var before revision
 	return []probe.Check{
-		{Name: "the machine boots into maintenance mode", Run: steps(s.powerOn, s.eventually(bootLimit, inMaintenance(g)))},
+		s.firstBoot(),
 		{
 			Name: "the talosctl commands that ichorctl render prints create a cluster",
 			Run:  steps(c.create, s.eventually(bootLimit, s.hasNodesOfGuests, s.onAll(isReady, bootedFromDisk), s.on(g, before.read))),
 		},
 		{
-			Name: "the kubelet runs the released image in the Deployment that Crossplane generates, and its probes succeed",
-			Run:  steps(c.startControllers, c.install, s.eventually(bootLimit, c.hasReadyPod)),
+			Name: "the released image runs in the pod network, in the Deployment that Crossplane generates, and its probes succeed",
+			Run:  steps(c.startCrossplane, c.install, s.eventually(bootLimit, c.hasReadyPod)),
 		},
 		{
 			Name: "the provider adopts the machine without a change, and reports that it runs inside",
@@ -70,7 +66,7 @@ var selfManaged = scenario{name: selfManagedName, guests: make([]guest.Spec, 1),
 				s.eventually(bootLimit, s.on(g, before.hasRebooted), s.hasNodesOfGuests, c.hasReadyPod, s.settled)),
 		},
 	}
-}}
+}
 
 // A selfManagedCluster is the state that the checks of selfManaged share.
 type selfManagedCluster struct {
@@ -95,18 +91,17 @@ func (c *selfManagedCluster) shell(ctx context.Context, script string) (string, 
 }
 
 func (c *selfManagedCluster) create(ctx context.Context) error {
-	paths, err := tools.Ensure(ctx, c.out, tools.Talosctl)
+	paths, err := tools.Ensure(ctx, c.out, talosimage.Talosctl)
 	if err != nil {
 		return err
 	}
-	c.talosctl = paths[tools.Talosctl.Name]
+	c.talosctl = paths[talosimage.Talosctl.Name]
 	if c.topology, err = c.initTopology(ctx, "--endpoint", endpoint); err != nil {
 		return err
 	}
 	spec := &c.topology.Spec
 	spec.SecretsRef = &v1alpha1.SecretsBundleReference{Name: "secrets", TalosVersion: spec.Versions.Talos}
 	spec.Rollout.AcceptDowntime = true
-	spec.ControlPlanes.ConfigPatches = []v1alpha1.ConfigPatch{{Inline: endpointRoutingPatch}}
 	manifest, err := yaml.Marshal(c.topology)
 	if err = errors.Join(err, os.WriteFile(filepath.Join(c.lab.Dir, "topology.yaml"), manifest, 0o600)); err != nil {
 		return err
@@ -121,8 +116,8 @@ func (c *selfManagedCluster) create(ctx context.Context) error {
 	return err
 }
 
-// startControllers runs Crossplane, the scheduler and the workload controllers on the host, because the emulated machine is too slow.
-func (c *selfManagedCluster) startControllers(ctx context.Context) error {
+// startCrossplane runs Crossplane on the host, because the emulated machine is too slow.
+func (c *selfManagedCluster) startCrossplane(ctx context.Context) error {
 	config, err := clientcmd.BuildConfigFromFlags("", filepath.Join(c.files, kubeconfigFile))
 	if err != nil {
 		return err
@@ -131,23 +126,7 @@ func (c *selfManagedCluster) startControllers(ctx context.Context) error {
 	if c.kube, err = probe.Client(config); err != nil {
 		return err
 	}
-	programs, dir := c.artifacts.Kubernetes[talosimage.Kubernetes], filepath.Join(c.lab.Dir, "inside")
-	manager, err := labkube.StartControllerManager(labkube.ControllerManagerOptions{
-		Binary: filepath.Join(programs, "kube-controller-manager"), Dir: dir, Config: config,
-		PKI:         labkube.PKI{CA: labkube.KeyPair{Cert: config.CAData}},
-		Controllers: strings.Fields("clusterrole-aggregation deployment disruption endpoint endpointslice replicaset root-ca-cert-publisher"),
-	})
-	if err != nil {
-		return err
-	}
-	c.cleanups = append(c.cleanups, manager.Stop)
-	scheduler, err := labkube.StartScheduler(
-		labkube.SchedulerOptions{Binary: filepath.Join(programs, "kube-scheduler"), Dir: dir, Config: config},
-	)
-	if err != nil {
-		return err
-	}
-	c.cleanups = append(c.cleanups, scheduler.Stop)
+	dir := filepath.Join(c.lab.Dir, "inside")
 	c.crossplane, err = crossplane.Start(ctx, crossplane.Options{Config: config, Dir: dir, ChartRBAC: true, HasKubelets: true, Out: c.out})
 	if err == nil {
 		c.cleanups = append(c.cleanups, c.crossplane.Stop)
@@ -166,15 +145,15 @@ func (c *selfManagedCluster) install(ctx context.Context) error {
 	return err
 }
 
-// hasReadyPod is met when a provider pod is Ready. It then prints the pods, with their restarts.
+// hasReadyPod is met when a provider pod with an address of the pod network is Ready. It then prints the pods, with their restarts.
 func (c *selfManagedCluster) hasReadyPod(ctx context.Context) error {
 	pods := &corev1.PodList{}
 	if err := c.kube.List(ctx, pods, client.InNamespace(crossplane.Namespace)); err != nil {
 		return err
 	}
 	for i := range pods.Items {
-		if probe.Serves(&pods.Items[i]) {
-			output, err := c.shell(ctx, "kubectl get pods --namespace "+crossplane.Namespace)
+		if probe.Serves(&pods.Items[i]) && strings.HasPrefix(pods.Items[i].Status.PodIP, "10.244.") {
+			output, err := c.shell(ctx, "kubectl get pods -o wide --namespace "+crossplane.Namespace)
 			probe.Printf(c.out, "%s", output)
 			return err
 		}

@@ -27,7 +27,7 @@ addresses:
 
 // sharedHardware verifies a cluster of two machines that have the same SMBIOS UUID and change their addresses when they are configured.
 var sharedHardware = scenario{
-	name:   "shared-hardware",
+	name: "shared-hardware", profile: withoutPods,
 	guests: slices.Repeat([]guest.Spec{{UUID: sharedUUID, StaticAddress: true}}, 2),
 	checks: func(s *suite) []probe.Check { return s.fromMaintenanceMode(s.sharedHardwareChecks()) },
 }

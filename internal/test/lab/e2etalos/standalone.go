@@ -15,15 +15,8 @@ import (
 
 // fromMaintenanceMode returns the checks of a scenario that creates its own cluster, between a first boot and a final deletion.
 func (s *suite) fromMaintenanceMode(checks []probe.Check) []probe.Check {
-	prepare := func(ctx context.Context) error { return s.create(ctx, s.newProviderConfig()) }
-	var booted []condition
-	for _, g := range s.guests {
-		booted = append(booted, inMaintenance(g))
-	}
-	all := []probe.Check{{
-		Name: "the machines boot into maintenance mode at their DHCP addresses",
-		Run:  steps(prepare, s.powerOn, s.eventually(bootLimit, booted...)),
-	}}
+	prepare := probe.Check{Name: "the provider is configured", Run: func(ctx context.Context) error { return s.create(ctx, s.newProviderConfig()) }}
+	all := []probe.Check{prepare, s.firstBoot()}
 	return append(append(all, checks...), probe.Check{
 		Name: "the objects can be deleted without a teardown",
 		Run:  s.eventually(2*providerPoll, s.orphanCluster),

@@ -10,7 +10,7 @@ import (
 )
 
 // restoreSurvivor verifies a restore from an etcd member that has data but does not serve, because it started without quorum.
-var restoreSurvivor = scenario{name: "restore-survivor", checks: func(s *suite) []probe.Check {
+var restoreSurvivor = pair.booted(scenario{name: "restore-survivor", checks: func(s *suite) []probe.Check {
 	survivor, lost := s.controlPlane(), s.worker()
 	var latest marker
 	return []probe.Check{
@@ -50,4 +50,4 @@ var restoreSurvivor = scenario{name: "restore-survivor", checks: func(s *suite) 
 			),
 		},
 	}
-}}
+}})

@@ -8,32 +8,38 @@ import (
 	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// talosUpgrade verifies an upgrade to the next minor Talos version, a power cut and a rollback.
-var talosUpgrade = scenario{name: "talos-upgrade", checks: func(s *suite) []probe.Check {
-	current, next := s.artifacts.Talos, s.artifacts.NextMinorTalos
+// talosUpgrade verifies an upgrade from the previous minor Talos version, a power cut and a rollback, on one control plane node.
+var talosUpgrade = scenario{
+	name: "talos-upgrade", profile: previousMinor, guests: []guest.Spec{{PreviousMinor: true}},
+	checks: func(s *suite) []probe.Check { return append(s.installationChecks(), s.talosUpgradeChecks()...) },
+}
+
+func (s *suite) talosUpgradeChecks() []probe.Check {
+	current, next := s.artifacts.PreviousTalos, s.artifacts.Talos
 	return []probe.Check{
 		{
-			Name: "both machines run Talos " + next + " after the upgrade",
+			Name: "the machine runs Talos " + next + " after the upgrade",
 			Run: steps(
 				s.edit(func(p *v1alpha1.TalosClusterParameters) { p.Versions.Talos = next }),
-				s.eventually(rolloutLimit, s.on(s.controlPlane(), runsTalos(next)), s.on(s.worker(), runsTalos(next))),
+				s.eventually(rolloutLimit, s.on(s.controlPlane(), runsTalos(next))),
 				s.healthy(),
 			),
 		},
 		{
-			Name: "both machines boot Talos " + next + " after a power cut, while the provider is stopped",
+			Name: "it boots Talos " + next + " after a power cut, while the provider is stopped",
 			Run:  steps(s.afterPowerCut(s.onAll(runsTalos(next))), s.healthy()),
 		},
 		{
-			Name: "both machines run Talos " + current + " after an etcd downgrade and a Rollback operation",
+			Name: "the machine runs Talos " + current + " after an etcd downgrade and a Rollback operation",
 			Run: steps(
 				s.edit(func(p *v1alpha1.TalosClusterParameters) { p.Rollout.Paused = "rollback" }),
 				s.eventually(bootLimit, s.on(s.controlPlane(), hasEtcdStorage("3.7")), s.on(s.controlPlane(), downgradeEtcd)),
 				s.operation(v1alpha1.TalosOperationSpec{
-					Kind: v1alpha1.OperationRollback, Targets: v1alpha1.OperationTargets{Machines: []string{controlPlaneName, workerName}},
+					Kind: v1alpha1.OperationRollback, Targets: v1alpha1.OperationTargets{Machines: s.machineNames()},
 				}),
 				s.eventually(queryTimeout, s.onAll(runsTalos(current))),
 			),
@@ -48,7 +54,7 @@ var talosUpgrade = scenario{name: "talos-upgrade", checks: func(s *suite) []prob
 			),
 		},
 	}
-}}
+}
 
 func runsTalos(want string) machineCheck {
 	return func(ctx context.Context, c *talosclient.Client) error {

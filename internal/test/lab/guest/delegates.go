@@ -1,6 +1,7 @@
 package guest
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -23,10 +24,11 @@ import (
 const (
 	apiServer         = "kube-apiserver"
 	controllerManager = "kube-controller-manager"
+	scheduler         = "kube-scheduler"
 )
 
 // delegatedPrograms are the programs that a static pod may delegate.
-var delegatedPrograms = []string{apiServer, controllerManager}
+var delegatedPrograms = []string{apiServer, controllerManager, scheduler}
 
 // hostFlags override Talos's flags. They allow for a slow etcd and reduce its load.
 // The endpoint reconciler must stay enabled, because workers find trustd through the EndpointSlice of the API servers.
@@ -37,11 +39,18 @@ var hostFlags = map[string][]string{
 		"--etcd-count-metric-poll-period=0", "--etcd-db-metric-poll-interval=0",
 		"--feature-gates=SizeBasedListCostEstimate=false",
 	},
-	// With these flags, a controller manager waits for its API server instead of exiting. Each restart costs seconds of CPU time.
-	controllerManager: {
-		"--authentication-skip-lookup=true",
-		"--leader-elect-lease-duration=60s", "--leader-elect-renew-deadline=50s", "--leader-elect-retry-period=10s",
-	},
+	// With this flag, a program waits for its API server instead of exiting. Each restart costs seconds of CPU time.
+	controllerManager: {"--authentication-skip-lookup=true"},
+	scheduler:         {"--authentication-skip-lookup=true"},
+}
+
+// electionFlags returns the flags for the leader election of a controller manager or scheduler. Its renewals are too expensive for an
+// emulated etcd member, and each reboot would wait for the Lease.
+func (d *delegates) electionFlags() []string {
+	if d.hostEtcd == "" {
+		return []string{"--leader-elect=false"}
+	}
+	return []string{"--leader-elect-lease-duration=60s", "--leader-elect-renew-deadline=50s", "--leader-elect-retry-period=10s"}
 }
 
 // kubeconfigServer matches the server of a kubeconfig that points to the guest's loopback address.
@@ -118,6 +127,8 @@ func (d *delegates) handle(ctx context.Context, conn net.Conn) error {
 			return err
 		}
 		defer stop() //nolint:errcheck // The session is over.
+	} else {
+		request.Args = append(request.Args, d.electionFlags()...)
 	}
 	if err := json.NewEncoder(conn).Encode(delegation.Reply{Address: HostPort(port)}); err != nil {
 		return err
@@ -164,22 +175,20 @@ func (d *delegates) endAll(guest netip.Addr) {
 func hostArgs(request delegation.Request, guest netip.Addr, dir string) []string {
 	var args []string
 	for _, arg := range request.Args {
-		if strings.HasPrefix(arg, "--controllers=") {
-			arg = "--controllers=csrapproving,csrsigning,nodelifecycle,namespace,serviceaccount,podgc"
-		}
 		args = append(args, strings.Replace(arg, "=/system/", "="+dir+"/system/", 1))
 	}
 	listen := []string{"--bind-address=0.0.0.0", "--secure-port=" + strconv.Itoa(delegatedPort(guest, request.Program))}
 	return slices.Concat(args, listen, hostFlags[request.Program])
 }
 
-// writeFiles stores the files of a static pod below dir. Kubeconfigs are redirected to the guest's API server on the host.
+// writeFiles stores the files of a static pod below dir. Their references to other files and to the API server are adapted.
 func writeFiles(dir string, guest netip.Addr, files map[string][]byte) error {
 	server := fmt.Appendf(nil, "server: https://localhost:%d", delegatedPort(guest, apiServer))
 	var errs []error
 	for name, content := range files {
 		path := filepath.Join(dir, filepath.Clean("/"+name))
-		errs = append(errs, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, kubeconfigServer.ReplaceAll(content, server), 0o600))
+		content = bytes.ReplaceAll(kubeconfigServer.ReplaceAll(content, server), []byte(": /system/"), []byte(": "+dir+"/system/"))
+		errs = append(errs, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, content, 0o600))
 	}
 	return errors.Join(errs...)
 }

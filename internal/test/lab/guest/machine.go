@@ -33,8 +33,8 @@ type Spec struct {
 	StaticAddress bool
 	// BIOS replaces UEFI, so that Talos installs GRUB instead of systemd-boot.
 	BIOS bool
-	// NextMinor boots the next minor Talos version while the disk is empty.
-	NextMinor bool
+	// PreviousMinor selects the previous minor Talos version as the Medium.
+	PreviousMinor bool
 }
 
 // A Machine is a QEMU guest with one CPU and one disk.
@@ -47,10 +47,11 @@ type Machine struct {
 	HardwareAddress string
 	// UUID is the SMBIOS UUID.
 	UUID string
+	// Medium is the Talos version that boots while the disk is empty. It may be changed while the machine is off.
+	Medium string
 
 	network   *Network
 	tap, disk string
-	initramfs string
 	hasBIOS   bool
 
 	mu sync.Mutex
@@ -68,8 +69,8 @@ func newMachine(n *Network, number int, spec Spec) *Machine {
 		UUID:            cmp.Or(spec.UUID, fmt.Sprintf("1c402000-0000-4000-8000-%012d", number)),
 		network:         n, hasBIOS: spec.BIOS, tap: fmt.Sprintf("tap%d", number), disk: filepath.Join(n.dir, name+".disk"),
 	}
-	if m.initramfs = n.artifacts.Initramfs; spec.NextMinor {
-		m.initramfs = n.artifacts.NextMinorInitramfs
+	if m.Medium = n.artifacts.Talos; spec.PreviousMinor {
+		m.Medium = n.artifacts.PreviousTalos
 	}
 	if spec.StaticAddress {
 		m.Address = addressOf(110 + number)
@@ -189,7 +190,7 @@ func (m *Machine) qemuArgs(installed, kvm bool) []string {
 		args = append(args, "-accel", "tcg,tb-size=1536", "-cpu", "Westmere")
 	}
 	if !installed {
-		args = append(args, "-no-reboot", "-kernel", a.Kernel, "-initrd", m.initramfs, "-append", a.Cmdline+" "+DirectBootArgument)
+		args = append(args, "-no-reboot", "-kernel", a.Kernel, "-initrd", a.Initramfs[m.Medium], "-append", a.Cmdline+" "+DirectBootArgument)
 	}
 	return args
 }

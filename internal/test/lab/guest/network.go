@@ -113,6 +113,10 @@ func (n *Network) createLinks(ctx context.Context) error {
 	for _, m := range n.Machines {
 		commands = append(commands, []string{"tuntap", "add", m.tap, "mode", "tap"}, []string{"link", "set", m.tap, "master", bridge, "up"})
 	}
+	// The API servers on the host reach webhooks through the first machine, at the default pod and service networks.
+	for _, network := range []string{"10.244.0.0/16", "10.96.0.0/12"} {
+		commands = append(commands, []string{"route", "add", network, "via", n.Machines[0].Address.String()})
+	}
 	for _, args := range commands {
 		if err := n.artifacts.Debian.Run(ctx, "usr/bin/ip", args...); err != nil {
 			return err
@@ -121,12 +125,13 @@ func (n *Network) createLinks(ctx context.Context) error {
 	return nil
 }
 
-// startDnsmasq serves DHCP without a gateway, and DNS without an upstream server.
+// startDnsmasq serves DHCP, and DNS without an upstream server. The gateway is Host, which has no route out. Flannel needs a gateway
+// to select its interface.
 func (n *Network) startDnsmasq(context.Context) (err error) {
 	args := []string{
 		"--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--local=/#/", "--interface=" + bridge, "--leasefile-ro",
 		"--dhcp-authoritative", "--dhcp-range=" + Host.String() + ",static,255.255.255.0,24h",
-		"--dhcp-option=option:router", "--dhcp-option=option:ntp-server," + Host.String(),
+		"--dhcp-option=option:router," + Host.String(), "--dhcp-option=option:ntp-server," + Host.String(),
 	}
 	for _, m := range n.Machines {
 		args = append(args, "--dhcp-host="+m.HardwareAddress+","+m.MaintenanceAddress.String())

@@ -7,6 +7,7 @@ package talosimage
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -22,17 +23,14 @@ import (
 
 // Artifacts are the results of Build. All paths are absolute.
 type Artifacts struct {
-	// Talos is the pinned Talos version.
-	Talos string
-	// NextPatchTalos is the code of Talos with a higher version number. It has only installer images.
-	NextPatchTalos string
-	// NextMinorTalos is a real release of the next minor version. It has an initramfs and an installer image only with
-	// Options.NextMinor.
-	NextMinorTalos string
-	// Kernel, Initramfs and Cmdline boot a machine that has an empty disk.
-	Kernel, Initramfs, Cmdline string
-	// NextMinorInitramfs replaces Initramfs for NextMinorTalos.
-	NextMinorInitramfs string
+	// Talos is the default version of the lab, and PreviousTalos is a release of the previous minor version. NextPatchTalos is the code
+	// of Talos with a higher version number. Options select the versions that have files and images.
+	Talos, PreviousTalos, NextPatchTalos string
+	// Kernel, Cmdline and the Initramfs of a Talos version boot a machine that has an empty disk.
+	Kernel, Cmdline string
+	Initramfs       map[string]string
+	// Fingerprint changes with each image that a new cluster of the default version pulls.
+	Fingerprint string
 	// Images maps "<last element of the repository>:<tag>" to a container image.
 	Images map[string]Image
 	// Debian provides the host programs, such as QEMU.
@@ -49,8 +47,10 @@ type Artifacts struct {
 type Options struct {
 	// Host is the DNS and NTP server of the guests.
 	Host netip.Addr
-	// NextMinor adds the installer of the next minor Talos version, which needs a second compilation of Talos.
-	NextMinor bool
+	// PreviousMinor adds the previous minor Talos version, which needs a second compilation of Talos.
+	PreviousMinor bool
+	// NextPatch adds the next patch version of each release, and FailingInstaller.
+	NextPatch bool
 }
 
 // A builder holds the inputs of one Build.
@@ -62,10 +62,11 @@ type builder struct {
 	debian     Sysroot
 	kubernetes map[string]string
 	programs   map[string]string
-	// current is the Talos that guests install. nextPatch and nextMinor are the upgrade targets.
-	current, nextPatch, nextMinor talosBuild
-	// agent is the content of the guest agent. Its file is linked again on every run, so its timestamp is not a usable cache key.
-	agent []byte
+	// current is the default Talos version.
+	current, previous talosBuild
+	// agent and workload are the content of these programs. They are linked again on every run, so their timestamps are not usable as
+	// cache keys.
+	agent, workload []byte
 }
 
 // newBuilder returns a builder that has the lock of the cache.
@@ -88,7 +89,8 @@ func Build(ctx context.Context, progress io.Writer, o Options) (*Artifacts, erro
 		}
 	}
 	a := &Artifacts{
-		Talos: b.current.version, NextPatchTalos: b.nextPatch.version, NextMinorTalos: b.nextMinor.version,
+		Talos: b.current.version, PreviousTalos: b.previous.version, NextPatchTalos: nextPatch(b.current.version),
+		Initramfs: map[string]string{}, Images: map[string]Image{},
 		Debian: b.debian, Kubernetes: b.kubernetes, Etcd: b.programs[tools.Etcd.Name],
 		Cmdline: cmdline(o.Host), Kubectl: b.programs[tools.Kubectl.Name], Copies: filepath.Join(b.dir, "copies"),
 	}
@@ -102,31 +104,43 @@ func (b *builder) assemble(ctx context.Context, a *Artifacts) error {
 		return err
 	}
 	a.Kernel = b.debian.Path("boot/vmlinuz-" + release)
-	layers := b.kubernetesLayers()
+	if err := b.addImages(a, b.kubernetesLayers()); err != nil {
+		return err
+	}
 	for _, talos := range b.talosBuilds() {
-		initramfs, err := b.initramfs(ctx, release, talos)
-		if err != nil {
+		if err := b.addTalos(ctx, a, release, talos); err != nil {
 			return err
 		}
-		switch talos.version {
-		case a.Talos:
-			a.Initramfs = initramfs
-		case a.NextMinorTalos:
-			a.NextMinorInitramfs = initramfs
-		}
-		if layers["installer:"+talos.version], err = b.installerLayer(a.Kernel, initramfs, a.Cmdline, talos); err != nil {
-			return err
+		if talos.version == a.Talos {
+			a.Fingerprint = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, a.Images)))
 		}
 	}
-	layers[FailingInstaller] = b.withFailingOverlay(layers["installer:"+a.NextPatchTalos])
-	a.Images = make(map[string]Image, len(layers))
+	return b.addImages(a, map[string]*tree{Workload: programLayer("usr/bin/workload", b.workload)})
+}
+
+// addTalos adds the initramfs and the installer images of one Talos version.
+func (b *builder) addTalos(ctx context.Context, a *Artifacts, kernelRelease string, talos talosBuild) (err error) {
+	if a.Initramfs[talos.version], err = b.initramfs(ctx, kernelRelease, talos); err != nil {
+		return err
+	}
+	layer, err := b.installerLayer(a.Kernel, a.Initramfs[talos.version], a.Cmdline, talos)
+	if err != nil {
+		return err
+	}
+	layers := map[string]*tree{"installer:" + talos.version: layer}
+	if talos.version == a.NextPatchTalos {
+		layers[FailingInstaller] = b.withFailingOverlay(layer)
+	}
+	err = b.addImages(a, layers)
+	a.Images[FactoryInstaller(talos.version)] = a.Images["installer:"+talos.version]
+	return err
+}
+
+func (b *builder) addImages(a *Artifacts, layers map[string]*tree) (err error) {
 	for name, layer := range layers {
 		if a.Images[name], err = b.image(name, layer); err != nil {
 			return err
 		}
-	}
-	if b.NextMinor {
-		a.Images[emptySchematic+":"+a.NextMinorTalos] = a.Images["installer:"+a.NextMinorTalos]
 	}
 	return nil
 }

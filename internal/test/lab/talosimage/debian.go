@@ -24,7 +24,7 @@ const (
 // debianPackages are unpacked with their dependencies. The last row is for the host, the others for guests.
 var debianPackages = []string{
 	"udev", "xfsprogs", "dosfstools", "lvm2", "kmod", "iptables", "nftables", "mount", "grub-pc-bin", "grub2-common", "libseccomp2",
-	"cryptsetup-bin", "systemd-boot-efi", "mtools",
+	"cryptsetup-bin", "systemd-boot-efi", "mtools", "coreutils",
 	"qemu-system-x86", "ovmf", "dnsmasq-base", "iproute2", "squashfs-tools", "xz-utils",
 }
 

@@ -12,13 +12,20 @@ import (
 
 // The image tags that the pinned Talos versions request. containerd selects the pause image, so all Talos versions use the same tag.
 const (
-	etcdImage          = "etcd:v3.6.12"
-	nextMinorEtcdImage = "etcd:3.7.1"
-	pauseImage         = "pause:3.10.1"
+	etcdImage         = "etcd:3.7.1"
+	previousEtcdImage = "etcd:v3.6.12"
+	flannelImage      = "flannel:0.28.9"
+	pauseImage        = "pause:3.10.1"
 )
 
-// emptySchematic is the Image Factory ID of Talos without extensions. From Talos 1.14, it ends the repository of the default installer.
-const emptySchematic = "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba"
+// FactoryInstaller returns the key of the default installer of Talos 1.14 or later in Artifacts.Images. Its repository ends with the
+// Image Factory ID of Talos without extensions.
+func FactoryInstaller(version string) string {
+	return "376567988ad370138ad8b2698212367b8edcb69b5fd68c80be1f2ec7d603b4ba:" + version
+}
+
+// Workload is the image of the test program for pods.
+const Workload = "workload:v1"
 
 // FileWriter is an image whose arguments are the path and the content of a file to write.
 const FileWriter = "registry.k8s.io/" + pauseImage
@@ -44,8 +51,11 @@ type Image struct {
 // kubernetesLayers returns the content of the images that a cluster needs.
 func (b *builder) kubernetesLayers() map[string]*tree {
 	layers := map[string]*tree{
-		etcdImage: b.etcdLayer(tools.Etcd), nextMinorEtcdImage: b.etcdLayer(tools.Etcd37), pauseImage: b.agentLayer("pause"),
+		etcdImage: b.etcdLayer(tools.Etcd37), previousEtcdImage: b.etcdLayer(tools.Etcd), pauseImage: programLayer("pause", b.agent),
+		flannelImage: b.networkLayer("opt/bin/flanneld", b.programs[flanneld.Name]),
 	}
+	layers[flannelImage].debianPrograms(b.debian, "usr/bin/cp")
+	b.addIptables(layers[flannelImage]) // Flannel removes its iptables rules before it uses nftables.
 	for version, dir := range b.kubernetes {
 		kubelet := newUserland(b.debian)
 		kubelet.program(b.debian, "usr/local/bin/kubelet", filepath.Join(dir, "kubelet"))
@@ -53,14 +63,24 @@ func (b *builder) kubernetesLayers() map[string]*tree {
 		kubelet.link("var/run", "/run")
 		b.addIptables(kubelet)
 		layers["kubelet:"+version] = kubelet
-		// The scheduler and kube-proxy are disabled, but the provider may pull their images before an upgrade.
-		for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy"} {
-			t := b.agentLayer("usr/local/bin/" + name)
-			t.text("version", version)
-			layers[name+":"+version] = t
+		layers["kube-proxy:"+version] = b.networkLayer("usr/local/bin/kube-proxy", filepath.Join(dir, "kube-proxy"))
+		// The control plane images have the same layer, which a machine then downloads only once.
+		standIn := programLayer("agent", b.agent)
+		standIn.text("version", version)
+		for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
+			standIn.link("usr/local/bin/"+name, "/agent")
+			layers[name+":"+version] = standIn
 		}
 	}
 	return layers
+}
+
+// networkLayer returns the content of an image whose program writes nftables rules.
+func (b *builder) networkLayer(name, source string) *tree {
+	t := newUserland(b.debian)
+	t.program(b.debian, name, source)
+	t.debianPrograms(b.debian, "usr/sbin/nft")
+	return t
 }
 
 func (b *builder) etcdLayer(etcd tools.Tool) *tree {
@@ -69,9 +89,9 @@ func (b *builder) etcdLayer(etcd tools.Tool) *tree {
 	return t
 }
 
-func (b *builder) agentLayer(name string) *tree {
+func programLayer(name string, content []byte) *tree {
 	t := newTree()
-	t.add(name, entry{mode: 0o755, data: b.agent})
+	t.add(name, entry{mode: 0o755, data: content})
 	return t
 }
 

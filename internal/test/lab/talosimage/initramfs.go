@@ -15,6 +15,8 @@ var kernelModules = []string{
 	"loop", "squashfs", "overlay", "configfs", "virtio_pci", "virtio_blk", "virtio_net", "virtio_rng", "xfs", "vfat",
 	"nls_cp437", "nls_ascii", "nls_utf8", "nls_iso8859_1", "br_netfilter", "veth", "nf_tables", "nft_compat", "nft_chain_nat", "nft_ct",
 	"button", "evdev", "dm_mod", "dm_crypt", "ecb", "aesni_intel", "algif_skcipher", "efivarfs", "nft_limit",
+	"vxlan", "nf_conntrack_netlink", "nft_nat", "nft_masq", "nft_numgen", "nft_fib_inet", "nft_reject_inet", "nft_reject_ipv4",
+	"nft_reject_ipv6",
 }
 
 // cmdline returns the kernel arguments of a guest.

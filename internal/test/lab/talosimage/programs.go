@@ -2,7 +2,7 @@ package talosimage
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"os"
 	"path"
 	"strconv"
@@ -19,19 +19,40 @@ type talosBuild struct {
 	machined, init, installer tools.Tool
 }
 
+// Talosctl is the client of the lab's default Talos version. It shares most of its compiled packages with machined.
+var Talosctl = talosProgram("cmd/talosctl", "about 3 minutes")
+
 var (
 	machined   = talosProgram("internal/app/machined", "about 13 minutes of CPU")
 	talosInit  = talosProgram("internal/app/init", "a few seconds")
 	installer  = talosProgram("cmd/installer", "about 1 minute")
 	containerd = containerdProgram("containerd", "about 2 minutes")
 	shim       = containerdProgram("containerd-shim-runc-v2", "a few seconds")
+	flanneld   = networkProgram("flanneld", "github.com/flannel-io/flannel", "", "about 3 minutes")
 	agent      = tools.Tool{Name: "guest-agent", Dir: ".", Package: "./internal/test/lab/guest/agent"}
+	workload   = tools.Tool{Name: "guest-workload", Dir: ".", Package: "./internal/test/lab/guest/workload"}
+
+	// cniPlugins are the plugins that Flannel needs from the root file system of Talos.
+	cniPlugins = []tools.Tool{
+		networkProgram("flannel", "github.com/flannel-io/cni-plugin", "", "a few seconds"),
+		referencePlugin("main/bridge"), referencePlugin("main/loopback"), referencePlugin("ipam/host-local"), referencePlugin("meta/portmap"),
+	}
 )
 
 func talosProgram(pkg, size string) tools.Tool {
-	t := tools.Talosctl
-	t.Name, t.Package, t.Tags, t.Size = "talos-"+path.Base(pkg), t.Module+"/"+pkg, "tcell_minimal,grpcnotrace", size
-	return t
+	module := tools.Talosctl.Module
+	return tools.Tool{
+		Name: path.Base(pkg), Dir: "hack/tools/talos", Package: module + "/" + pkg, Module: module, Tags: "tcell_minimal,grpcnotrace", Size: size,
+	}
+}
+
+// networkProgram uses cgo, which the UDP backend of Flannel needs. The plugins then reuse its compiled packages.
+func networkProgram(name, module, pkg, size string) tools.Tool {
+	return tools.Tool{Name: name, Dir: "hack/tools/flannel", Package: path.Join(module, pkg), Module: module, NeedsCgo: true, Size: size}
+}
+
+func referencePlugin(pkg string) tools.Tool {
+	return networkProgram(path.Base(pkg), "github.com/containernetworking/plugins", "plugins/"+pkg, "a few seconds")
 }
 
 func containerdProgram(name, size string) tools.Tool {
@@ -52,9 +73,15 @@ func relinked(t tools.Tool) tools.Tool {
 	return t
 }
 
-// fromNextMinor returns the same Talos program from the module of the next minor version.
-func fromNextMinor(t tools.Tool) tools.Tool {
-	t.Name, t.Dir = t.Name+"-next-minor", "hack/tools/talos-next"
+// fromPreviousMinor returns the same Talos program from the module of the previous minor version.
+func fromPreviousMinor(t tools.Tool) tools.Tool {
+	t.Name, t.Dir = t.Name+"-previous", tools.Talosctl.Dir
+	return t
+}
+
+// withNextPatch returns the same code with a higher version number.
+func (t talosBuild) withNextPatch() talosBuild {
+	t.version, t.machined, t.installer = nextPatch(t.version), relinked(t.machined), relinked(t.installer)
 	return t
 }
 
@@ -70,31 +97,35 @@ func (b *builder) compile(ctx context.Context) (err error) {
 	if b.current, err = newTalosBuild(ctx, machined, talosInit, installer); err != nil {
 		return err
 	}
-	b.nextPatch = b.current
-	b.nextPatch.version, b.nextPatch.machined, b.nextPatch.installer = nextPatch(b.current.version), relinked(machined), relinked(installer)
-	if b.nextMinor, err = newTalosBuild(ctx, fromNextMinor(machined), fromNextMinor(talosInit), fromNextMinor(installer)); err != nil {
+	b.previous, err = newTalosBuild(ctx, fromPreviousMinor(machined), fromPreviousMinor(talosInit), fromPreviousMinor(installer))
+	if err != nil {
 		return err
 	}
-	var programs []tools.Tool
+	programs := append([]tools.Tool{containerd, shim, flanneld, tools.Etcd, tools.Etcd37, tools.Kubectl, agent, workload}, cniPlugins...)
 	for _, talos := range b.talosBuilds() {
 		programs = append(programs, talos.machined, talos.init, talos.installer)
 	}
-	programs = append(programs, containerd, shim, tools.Etcd, tools.Etcd37, tools.Kubectl, agent)
 	if b.programs, err = tools.Ensure(ctx, b.progress, programs...); err != nil {
 		return err
 	}
-	if b.agent, err = os.ReadFile(b.programs[agent.Name]); err != nil {
-		return fmt.Errorf("cannot read the guest agent: %w", err)
-	}
-	return nil
+	var agentErr, workloadErr error
+	b.agent, agentErr = os.ReadFile(b.programs[agent.Name])
+	b.workload, workloadErr = os.ReadFile(b.programs[workload.Name])
+	return errors.Join(agentErr, workloadErr)
 }
 
-// talosBuilds returns the versions that get an installer image.
+// talosBuilds returns the versions that get an initramfs and an installer image.
 func (b *builder) talosBuilds() []talosBuild {
-	if b.NextMinor {
-		return []talosBuild{b.current, b.nextPatch, b.nextMinor}
+	builds := []talosBuild{b.current}
+	if b.PreviousMinor {
+		builds = append(builds, b.previous)
 	}
-	return []talosBuild{b.current, b.nextPatch}
+	if b.NextPatch {
+		for _, release := range builds {
+			builds = append(builds, release.withNextPatch())
+		}
+	}
+	return builds
 }
 
 // newTalosBuild resolves the version and the source directory of the module that provides the programs.

@@ -10,21 +10,18 @@ import (
 	"path/filepath"
 )
 
-// bridgeCNI makes Nodes Ready. The lab runs only host-network pods, so the plugin is never called.
-const bridgeCNI = `{"cniVersion": "1.0.0", "name": "lab", "plugins": [{"type": "bridge", "bridge": "cni0"}]}`
+// UnusedCNIDir holds a CNI configuration that makes Nodes Ready in a cluster without a pod network. Its plugin is never called.
+const UnusedCNIDir = "/usr/share/cni/net.d"
 
-// cniDir holds the CNI configuration from Talos 1.14, which mounts an empty tmpfs over the default directory /etc/cni.
-const cniDir = "usr/share/cni/net.d"
-
-// nextMinorKernel is the kernel release of the next minor Talos version. Talos uses this constant, not the running kernel's release,
-// to locate the list of built-in modules.
-const nextMinorKernel = "6.18.51-talos"
+// talosKernel is the kernel release of the default Talos version. Talos uses this constant, not the running kernel's release, to locate
+// the list of built-in modules.
+const talosKernel = "6.18.51-talos"
 
 // rootfs returns the path of the squashfs root file system of a Talos version.
 func (b *builder) rootfs(ctx context.Context, release string, talos talosBuild) (string, error) {
 	t := newUserland(b.debian)
 	addSkeleton(t, talos)
-	if talos.version == b.nextMinor.version {
+	if talos.source == b.current.source {
 		addLayout114(t, talos, b.debian.Path("usr/lib/modules/"+release))
 	} else {
 		addLayout113(t)
@@ -43,6 +40,7 @@ func addSkeleton(t *tree, talos talosBuild) {
 		"etc/cni", "etc/cri/conf.d/hosts", "etc/kubernetes/manifests", "usr/etc", "usr/lib/firmware", "usr/share/spdx",
 		"usr/local/lib/kubelet/credentialproviders")
 	t.text("etc/extensions.yaml", "")
+	t.text(UnusedCNIDir[1:]+"/10-lab.conflist", `{"cniVersion": "1.0.0", "name": "lab", "plugins": [{"type": "bridge", "bridge": "cni0"}]}`)
 	t.text("etc/selinux/targeted/contexts/files/file_contexts", "")
 	for name, source := range map[string]string{
 		"etc/containerd/config.toml":              "containerd.toml",
@@ -76,7 +74,6 @@ func addLayout113(t *tree) {
 	} {
 		t.text("etc/"+name, "")
 	}
-	t.text("etc/cni/net.d/10-lab.conflist", bridgeCNI)
 }
 
 // addLayout114 adds the files that only Talos 1.14 needs. It writes generated files to an overlay on /etc.
@@ -86,9 +83,7 @@ func addLayout114(t *tree, talos talosBuild, modulesDir string) {
 	// a hardware database.
 	t.text("usr/lib/udev/hwdb.bin", "")
 	t.file("usr/lib/udev/rules.d/99-talos.rules", filepath.Join(talos.source, "hack/udevd/99-talos.rules"))
-	t.file("usr/lib/modules/"+nextMinorKernel+"/modules.builtin", filepath.Join(modulesDir, "modules.builtin"))
-	t.text(cniDir+"/10-lab.conflist", bridgeCNI)
-	t.text("etc/cri/conf.d/10-lab.part", fmt.Sprintf("[plugins.\"io.containerd.cri.v1.runtime\".cni]\n  conf_dir = %q\n", "/"+cniDir))
+	t.file("usr/lib/modules/"+talosKernel+"/modules.builtin", filepath.Join(modulesDir, "modules.builtin"))
 }
 
 func (b *builder) addPrograms(t *tree, talos talosBuild) {
@@ -98,6 +93,9 @@ func (b *builder) addPrograms(t *tree, talos talosBuild) {
 	}
 	for _, name := range []string{containerd.Name, shim.Name} {
 		t.program(b.debian, "usr/bin/"+name, b.programs[name])
+	}
+	for _, plugin := range cniPlugins {
+		t.program(b.debian, "opt/cni/bin/"+plugin.Name, b.programs[plugin.Name])
 	}
 	t.program(b.debian, "usr/bin/runc", filepath.Join(b.kubernetes[Kubernetes], "runc"))
 	t.debianPrograms(b.debian, "usr/bin/udevadm", "usr/sbin/lvm", "usr/sbin/xfs_growfs", "usr/sbin/xfs_repair", "usr/sbin/nft")

@@ -61,19 +61,6 @@ func TestNextPatch(t *testing.T) {
 	}
 }
 
-func TestLayout114SelectsCNIConfigOutsideTmpfs(t *testing.T) {
-	files := newTree()
-	addLayout114(files, talosBuild{}, "")
-	_, setting, _ := strings.Cut(string(files.entries["etc/cri/conf.d/10-lab.part"].data), "conf_dir = ")
-	dir := strings.Trim(setting, "\"\n")
-	if !filepath.IsAbs(dir) || strings.HasPrefix(dir, "/etc/cni") {
-		t.Fatalf("containerd reads the CNI configuration from %q, want an absolute path outside /etc/cni", dir)
-	}
-	if got := string(files.entries[dir[1:]+"/10-lab.conflist"].data); got != bridgeCNI {
-		t.Errorf("got the CNI configuration %q in %s, want %q", got, dir, bridgeCNI)
-	}
-}
-
 func TestTarListsParentsFirst(t *testing.T) {
 	files := newTree()
 	files.text("etc/cni/a", "content")

@@ -185,6 +185,9 @@ func (b builder) compile(ctx context.Context, t Tool, flags []string, into strin
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = interruptGrace
 	cmd.Env = slices.Concat(quickEnv, os.Environ(), goEnv)
+	if t.NeedsCgo {
+		cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
+	}
 	// The kernel ends the child with the thread that started it, so that has to last as long.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

@@ -23,6 +23,9 @@ type Tool struct {
 	// Tags are build tags, separated by commas.
 	Tags string
 
+	// NeedsCgo is true for a program that does not compile without a C compiler.
+	NeedsCgo bool
+
 	// QuickBuild compiles the program without inlining and debug information, which shortens a first build. Set it for the
 	// programs that the short demo waits for.
 	QuickBuild bool

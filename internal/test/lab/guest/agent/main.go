@@ -1,6 +1,6 @@
 //go:build linux
 
-// Command agent is the only program of this project that runs inside a guest. Its file name selects its role: the kernel module
+// Command agent adapts a guest to the lab. Its file name selects its role: the kernel module
 // loader in the initramfs, the pause container, an overlay installer, or the stand-in for a control plane program. With a path and a
 // text as arguments, the pause container writes that file and exits.
 package main

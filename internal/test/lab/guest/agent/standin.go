@@ -17,11 +17,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/guest/delegation"
 )
 
-const (
-	// controllerManagerPort is the default of the only delegated program that Talos starts without --secure-port.
-	controllerManagerPort = "10257"
-	retryInterval         = 2 * time.Second
-)
+const retryInterval = 2 * time.Second
+
+// defaultPorts are for the programs that Talos starts without --secure-port.
+var defaultPorts = map[string]string{"kube-controller-manager": "10257", "kube-scheduler": "10259"}
 
 // standIn delegates a program to the host until the pod stops. It reconnects after a network outage.
 func standIn(ctx context.Context, program string, args []string) error {
@@ -39,7 +38,7 @@ func standIn(ctx context.Context, program string, args []string) error {
 	if err != nil {
 		return err
 	}
-	port := controllerManagerPort
+	port := defaultPorts[program]
 	for _, arg := range args {
 		if value, ok := strings.CutPrefix(arg, "--secure-port="); ok {
 			port = value
@@ -72,12 +71,16 @@ func delegate(ctx context.Context, request delegation.Request, port string) erro
 	if err := json.NewDecoder(session).Decode(&reply); err != nil {
 		return err
 	}
-	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", ":"+port)
-	if err != nil {
-		return err
+	// An API server publishes its port on the host for the Service kubernetes, together with the address of the guest.
+	_, hostPort, _ := strings.Cut(reply.Address, ":")
+	for _, port := range []string{port, hostPort} {
+		listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", ":"+port)
+		if err != nil {
+			return err
+		}
+		defer listener.Close() //nolint:errcheck // The session is over.
+		go delegation.Relay(listener, func() (net.Conn, error) { return dialer.DialContext(ctx, "tcp", reply.Address) })
 	}
-	defer listener.Close() //nolint:errcheck // The session is over.
-	go delegation.Relay(listener, func() (net.Conn, error) { return dialer.DialContext(ctx, "tcp", reply.Address) })
 	_, err = io.Copy(io.Discard, session)
 	return err
 }
