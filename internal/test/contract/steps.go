@@ -123,10 +123,6 @@ func (s *Suite) configure() action {
 	m, c := s.first, s.configs
 	return sequence(
 		s.apply("ApplyConfig, invalid", m, c.invalid, talos.NoReboot),
-		s.apply("ApplyConfig, needs a reboot", m, c.rebootChange, talos.NoReboot),
-		s.await(m.restore(c.controlPlane)),
-		s.try("TryConfig, needs a reboot", m, c.rebootChange, shortTry),
-		s.await(m.runs(c.controlPlane)),
 		s.try("TryConfig", m, c.liveChange, shortTry),
 		s.await(m.hasReverted(c.controlPlane)),
 		s.observe("try reverted", m, m.isReady),
@@ -134,6 +130,10 @@ func (s *Suite) configure() action {
 		s.observe("try", m, m.isReady),
 		s.apply("ApplyConfig, no reboot", m, c.liveChange, talos.NoReboot),
 		s.observe("try confirmed", m, m.isReady),
+		s.apply("ApplyConfig, needs a reboot", m, c.rebootChange, talos.NoReboot),
+		s.await(m.restore(c.liveChange)),
+		s.try("TryConfig, needs a reboot", m, c.rebootChange, shortTry),
+		s.await(m.runs(c.liveChange)),
 		s.apply("ApplyConfig, staged", m, c.rebootChange, talos.Staged),
 		s.observe("staged", m, m.isReady),
 		s.restart("Reboot", m, reboot(talos.Kexec)),
