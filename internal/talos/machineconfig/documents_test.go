@@ -173,3 +173,17 @@ func TestEncryptionKeyRotation(t *testing.T) {
 		}
 	}
 }
+
+// TestNodeSettingsThatRestartTheKubelet covers the fields of KubeNodeConfig that Talos copies into the kubelet's own configuration.
+func TestNodeSettingsThatRestartTheKubelet(t *testing.T) {
+	for field, want := range map[string][]string{
+		"nodeIP: {validSubnets: [192.0.2.0/24]}": {"kubelet"},
+		"taints: {a: NoSchedule}":                {"kubelet"},
+		"labels: {a: b}":                         nil,
+	} {
+		changed := func(in *Input) { in.Patches = patches("{apiVersion: v1alpha1, kind: KubeNodeConfig, " + field + "}") }
+		if diff := cmp.Diff(want, compare(t, render(t, inDocuments(changed)), render(t, inDocuments(nil))).Restarts); diff != "" {
+			t.Errorf("%s: -want, +got:\n%s", field, diff)
+		}
+	}
+}

@@ -89,7 +89,8 @@ var effectRules = []struct {
 		KubeAuthenticationConfig KubeAuthorizerConfig KubeEtcdEncryptionConfig`},
 	{restarts("controller manager"), `cluster.controllerManager KubeControllerManagerConfig`},
 	{restarts("scheduler"), `cluster.scheduler KubeSchedulerConfig`},
-	{restarts("kubelet"), `machine.kubelet KubeletConfig KubeCredentialProviderConfig HostnameConfig machine.network.hostname`},
+	{restarts("kubelet"), `machine.kubelet KubeletConfig KubeCredentialProviderConfig HostnameConfig machine.network.hostname
+		KubeNodeConfig.nodeIP KubeNodeConfig.taints KubeNodeConfig.skipNodeRegistration KubeNodeConfig.registerWithFQDN`},
 	{restarts("container runtime"), `CRIBaseRuntimeSpecConfig CRICustomizationConfig`},
 
 	{immediate, `debug machine.ca machine.acceptedCAs machine.time machine.certSANs machine.network machine.sysfs machine.sysctls
