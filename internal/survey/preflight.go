@@ -109,14 +109,6 @@ func readComponents(ctx context.Context, m Machine, role facts.Role) (machineCom
 	return machineComponents{kubelet: kubelet, pods: pods}, nil
 }
 
-// extraArgsPaths maps each component to the machine configuration field that holds its arguments.
-var extraArgsPaths = map[string]string{
-	k8s.APIServerID:         "cluster.apiServer.extraArgs",
-	k8s.ControllerManagerID: "cluster.controllerManager.extraArgs",
-	k8s.SchedulerID:         "cluster.scheduler.extraArgs",
-	k8s.KubeletID:           "machine.kubelet.extraArgs",
-}
-
 // describeRemovedFeatures returns one message per removed feature, with all machines that use it. Component arguments are rolled out
 // together with the rest of the spec, so the user must restore the old version while removing them.
 func describeRemovedFeatures(removed kubeupgrade.ComponentRemovedItemsError, from, to string) []string {
@@ -136,16 +128,16 @@ func describeRemovedFeatures(removed kubeupgrade.ComponentRemovedItemsError, fro
 	} {
 		on := map[kubeupgrade.ComponentItem][]string{}
 		for _, i := range kind.items {
-			machine, component, where := locateItem(i)
-			key := kubeupgrade.ComponentItem{Node: where, Component: component, Value: i.Value}
+			machine, component := locateItem(i)
+			key := kubeupgrade.ComponentItem{Component: component, Value: i.Value}
 			on[key] = append(on[key], machine)
 		}
 		for _, i := range slices.SortedFunc(maps.Keys(on), func(a, b kubeupgrade.ComponentItem) int {
-			return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Value, b.Value), cmp.Compare(a.Node, b.Node))
+			return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Value, b.Value))
 		}) {
 			out = append(out, fmt.Sprintf("%s on %s uses "+kind.form+", which Kubernetes %s no longer supports; set the Kubernetes "+
-				"version back to %s, remove the setting from %s, and retry the upgrade when all machines run that configuration",
-				i.Component, summarizeNames(on[i]), i.Value, to, from, i.Node))
+				"version back to %s, remove the setting from the patches, and retry the upgrade when all machines run that configuration",
+				i.Component, summarizeNames(on[i]), i.Value, to, from))
 		}
 	}
 	return out

@@ -38,7 +38,7 @@ func TestKubernetesUpgrade(t *testing.T) {
 			reason: "A program does not start with a flag that it does not know.", from: "v1.34.4", to: "v1.35.4", pods: apiServer(), asked: true,
 			worker: talos.Kubelet{Args: []string{"--pod-infra-container-image=pause"}},
 			want: []string{"kubelet on w-1, w-2 uses the flag --pod-infra-container-image, which Kubernetes 1.35 no longer supports; set the " +
-				"Kubernetes version back to v1.34.4, remove the setting from machine.kubelet.extraArgs, and retry the upgrade when all machines run " +
+				"Kubernetes version back to v1.34.4, remove the setting from the patches, and retry the upgrade when all machines run " +
 				"that configuration"},
 		},
 		"FeatureGates": {
@@ -47,13 +47,13 @@ func TestKubernetesUpgrade(t *testing.T) {
 			worker: talos.Kubelet{Args: []string{"--feature-gates=CSIMigrationPortworx=false"}, FeatureGates: []string{"HonorPVReclaimPolicy"}},
 			want: []string{
 				"kube-apiserver on cp-1 uses the feature gate HonorPVReclaimPolicy, which Kubernetes 1.36 no longer supports; set the Kubernetes " +
-					"version back to v1.35.4, remove the setting from cluster.apiServer.extraArgs, and retry the upgrade when all machines run that " +
+					"version back to v1.35.4, remove the setting from the patches, and retry the upgrade when all machines run that " +
 					"configuration",
 				"kubelet on w-1, w-2 uses the feature gate CSIMigrationPortworx, which Kubernetes 1.36 no longer supports; set the Kubernetes " +
-					"version back to v1.35.4, remove the setting from machine.kubelet.extraArgs or extraConfig, and retry the upgrade when all " +
+					"version back to v1.35.4, remove the setting from the patches, and retry the upgrade when all " +
 					"machines run that configuration",
 				"kubelet on w-1, w-2 uses the feature gate HonorPVReclaimPolicy, which Kubernetes 1.36 no longer supports; set the Kubernetes " +
-					"version back to v1.35.4, remove the setting from machine.kubelet.extraArgs or extraConfig, and retry the upgrade when all " +
+					"version back to v1.35.4, remove the setting from the patches, and retry the upgrade when all " +
 					"machines run that configuration",
 			},
 		},

@@ -67,12 +67,12 @@ func (p componentsByMachine) stateOf(_ context.Context, name string) (state.Stat
 	return recordedState{components: p[name]}, nil
 }
 
-// locateItem returns the machine and the component that a finding belongs to, and the configuration field that sets it.
-func locateItem(i upgrade.ComponentItem) (machine, component, where string) {
+// locateItem returns the machine and the component that a finding belongs to.
+func locateItem(i upgrade.ComponentItem) (machine, component string) {
 	if machine, ok := strings.CutPrefix(i.Node, kubeletGatesPrefix); ok {
-		return machine, k8s.KubeletID, extraArgsPaths[k8s.KubeletID] + " or extraConfig"
+		return machine, k8s.KubeletID
 	}
-	return i.Node, i.Component, extraArgsPaths[i.Component]
+	return i.Node, i.Component
 }
 
 // recordedState is a COSI state that serves the previously read components of a machine.

@@ -608,7 +608,7 @@ var versionStories = []story{
 		ends: func(w *world) bool { return w.machine("cp-1").Status.AtProvider.Config.APIServer == "v1.36.1" },
 		ways: []follow{
 			{words: "Resumes automatically when the check passes", do: func(w *world, _ string) { w.box("w-1").Kubelet = talos.Kubelet{} }},
-			{words: "set the Kubernetes version back to v1.35.4, remove the setting from machine.kubelet.extraArgs or extraConfig, and " +
+			{words: "set the Kubernetes version back to v1.35.4, remove the setting from the patches, and " +
 				"retry the upgrade when all machines run that configuration",
 				do: func(w *world, _ string) {
 					w.kubernetes(kubernetesVersion)
