@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/alecthomas/kingpin/v2"
+	"github.com/go-logr/logr"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	"github.com/maesh/provider-ichor/internal/flags"
 	"github.com/maesh/provider-ichor/internal/test/lab/e2etalos"
@@ -52,6 +54,7 @@ func timeoutUnless(isInteractive bool) time.Duration {
 var stopSignals = []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP}
 
 func main() {
+	log.SetLogger(logr.Discard()) // Otherwise a late Kubernetes client prints a stack trace.
 	ctx, stop := signal.NotifyContext(context.Background(), stopSignals...)
 	self, err := os.Executable()
 	if err == nil {
