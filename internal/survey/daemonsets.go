@@ -46,7 +46,7 @@ func (o *objects) matchDaemonSets(ctx context.Context, a Access, r nodeReader, m
 	}
 }
 
-// Compare returns the first DaemonSet that is ready on the Node named old, and that is not ready on the other Node.
+// Compare returns the first DaemonSet that is ready or starting on the Node named old, and that is not ready on the other Node.
 func (r DaemonSetReader) Compare(ctx context.Context, old, other string) (d facts.DaemonSet, isUnready bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, nodeBudget)
 	defer cancel()
@@ -60,7 +60,13 @@ func (r DaemonSetReader) Compare(ctx context.Context, old, other string) (d fact
 			return d, false, err
 		}
 	}
-	d, isUnready = nodes[1].UnrecoveredDaemonSet(facts.Machine{Node: facts.Of(nodes[0])}.WorkingParts())
+	var required []string
+	for _, d := range nodes[0].DaemonSets {
+		if d.Problem == "" || d.IsStarting {
+			required = append(required, d.Name)
+		}
+	}
+	d, isUnready = nodes[1].UnrecoveredDaemonSet(facts.NamesOf(required...))
 	return d, isUnready, nil
 }
 
@@ -87,28 +93,69 @@ func (r DaemonSetReader) read(
 		return nil, booted, err
 	}
 	for _, d := range all {
-		if problem, shouldRun := r.problemOf(d, n, pods, booted); shouldRun {
-			states = append(states, facts.DaemonSet{Name: d.Namespace + "/" + d.Name, Problem: problem})
+		if state, shouldRun := r.stateOf(d, n, pods, booted); shouldRun {
+			states = append(states, state)
 		}
 	}
 	slices.SortFunc(states, func(a, b facts.DaemonSet) int { return cmp.Compare(a.Name, b.Name) })
 	return states, booted, nil
 }
 
-// problemOf returns why a DaemonSet has no ready pod on a Node. A new taint may mean that it should have none.
-func (r DaemonSetReader) problemOf(
-	d *appsv1.DaemonSet,
-	n *corev1.Node,
-	pods []corev1.Pod,
-	booted time.Time,
-) (problem string, shouldRun bool) {
-	problem, shouldRun = "has no pod", !slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return keepsAway(t, d) })
+// stateOf returns the state of a DaemonSet on a Node. A new taint may mean that it should have no pod there.
+func (r DaemonSetReader) stateOf(
+	d *appsv1.DaemonSet, n *corev1.Node, pods []corev1.Pod, booted time.Time,
+) (state facts.DaemonSet, shouldRun bool) {
+	state = facts.DaemonSet{Name: d.Namespace + "/" + d.Name, Problem: "has no pod"}
+	shouldRun = !slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return keepsAway(t, d) })
 	for i := range pods {
-		if p := &pods[i]; metav1.IsControlledBy(p, d) && p.DeletionTimestamp == nil && problem != "" {
-			problem, shouldRun = r.podProblem(p, booted), true
+		p := &pods[i]
+		if !metav1.IsControlledBy(p, d) || state.Problem == "" {
+			continue
+		}
+		if p.DeletionTimestamp == nil {
+			state.Problem, shouldRun = r.podProblem(p, booted), true
+		}
+		state.IsStarting = state.Problem != "" && (state.IsStarting || r.isStarting(p, n, booted))
+	}
+	return state, shouldRun
+}
+
+// startTime is how long a pod may take to become ready or to be replaced, before it counts as broken.
+const startTime = 5 * time.Minute
+
+// isStarting reports whether a pod has only just started, or is likely to start or to be replaced soon. Pods cannot start on a Node that
+// is not Ready.
+func (r DaemonSetReader) isStarting(p *corev1.Pod, n *corev1.Node, booted time.Time) bool {
+	isRecent := func(t time.Time) bool { return r.Now.Sub(t).Abs() < startTime }
+	isReady := func(c corev1.NodeCondition) bool { return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue }
+	switch {
+	case r.Now.Sub(lastStart(p)).Abs() < r.Settle:
+		return true
+	case !slices.ContainsFunc(n.Status.Conditions, isReady):
+		return false
+	case p.DeletionTimestamp != nil:
+		return isRecent(p.DeletionTimestamp.Time)
+	}
+	return (isRecent(p.CreationTimestamp.Time) || isRecent(booted)) &&
+		!slices.ContainsFunc(slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses), func(c corev1.ContainerStatus) bool {
+			return hasFailed(c.State, booted)
+		})
+}
+
+// hasFailed ignores a container that a reboot has ended.
+func hasFailed(s corev1.ContainerState, booted time.Time) bool {
+	return (s.Terminated != nil && s.Terminated.ExitCode != 0 && !s.Terminated.StartedAt.Time.Before(booted)) ||
+		(s.Waiting != nil && s.Waiting.Reason != "ContainerCreating" && s.Waiting.Reason != "PodInitializing")
+}
+
+// lastStart returns when the newest running container of a pod has started.
+func lastStart(p *corev1.Pod) (started time.Time) {
+	for _, c := range p.Status.ContainerStatuses {
+		if running := c.State.Running; running != nil && running.StartedAt.After(started) {
+			started = running.StartedAt.Time
 		}
 	}
-	return problem, shouldRun
+	return started
 }
 
 // keepsAway ignores the taints with which Kubernetes reports the conditions of a Node.
@@ -122,13 +169,7 @@ func keepsAway(t corev1.Taint, d *appsv1.DaemonSet) bool {
 
 // podProblem returns why a pod does not count as ready. Its status describes the previous boot until the kubelet has updated it.
 func (r DaemonSetReader) podProblem(p *corev1.Pod, booted time.Time) string {
-	var started time.Time
-	for _, c := range p.Status.ContainerStatuses {
-		if running := c.State.Running; running != nil && running.StartedAt.After(started) {
-			started = running.StartedAt.Time
-		}
-	}
-	switch {
+	switch started := lastStart(p); {
 	case !podutils.IsPodReady(p):
 		return "has the unready pod " + p.Name
 	case started.Before(booted):

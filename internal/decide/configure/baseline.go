@@ -5,6 +5,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
 // requiredReadiness returns the state that the Node must be in before the machine counts as healthy. If there is no change to verify, a
@@ -45,4 +46,16 @@ func (h change) nextParts() facts.Names {
 		names = slices.DeleteFunc(names, func(part string) bool { return part != facts.APIPortPart })
 	}
 	return facts.NamesOf(names...)
+}
+
+// withKnownBaseline replaces a step that starts a change with a wait, while the working parts of the machine are uncertain.
+func (h change) withKnownBaseline(d step.Decision) step.Decision {
+	a, isAct := d.(step.Act)
+	if !isAct || !slices.Contains([]step.Step{step.Try, step.Stage, step.InstallTalos}, a.Step) || h.c.next().CutsOffPods {
+		return d
+	}
+	if wait := h.WaitForBaseline(h.nextParts()); wait != nil {
+		return wait
+	}
+	return d
 }

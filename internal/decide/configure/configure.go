@@ -47,7 +47,7 @@ func Next(f facts.Cluster, t facts.MachineID, c Config) step.Decision {
 
 // decide returns the next decision. It adds the Node baseline to a step, and the lock handling to a wait or refusal.
 func (h change) decide() step.Decision {
-	switch d := h.next().(type) {
+	switch d := h.withKnownBaseline(h.next()).(type) {
 	case nil:
 		return step.Done{}
 	case step.Act:

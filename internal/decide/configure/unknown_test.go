@@ -7,6 +7,7 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/test/fixture"
 )
 
@@ -64,6 +65,17 @@ var unknownExceptions = []fixture.Exception[Config]{
 		To:        []string{"act"},
 		When: func(_ input, owner facts.Machine) bool {
 			return !owner.Config.Unverified
+		},
+	},
+	{
+		Reason:    "With an unknown Node, every DaemonSet must be ready after the change, so the baseline omits none.",
+		Decisions: []string{"Next"},
+		Facts:     []string{"target Machine.Node"},
+		From:      []string{"wait WaitingForMachine"},
+		To:        []string{"act Try", "act Stage"},
+		When: func(in input, _ facts.Machine) bool {
+			a, _ := Next(in.Cluster, in.Target, in.Args).(step.Act)
+			return a.WorkedBefore == facts.AllNames
 		},
 	},
 	{

@@ -24,6 +24,8 @@ func (v LocalVolume) String() string { return v.Name + " (claim " + v.Claim + ")
 type DaemonSet struct {
 	// Name has the form namespace/name. Problem is why its pod does not count as ready, or is empty.
 	Name, Problem string
+	// IsStarting is true if it is too early to tell whether a pod with a Problem works. That state ends within minutes.
+	IsStarting bool
 }
 
 // Names is a set of object names in the form in which records store it: sorted, and separated by commas.

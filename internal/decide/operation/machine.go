@@ -206,6 +206,7 @@ func (h machineRun) next() step.Decision {
 			h.awaitHolds,
 			h.checkGuards,
 			h.awaitChecks,
+			func() step.Decision { return h.WaitForBaseline("") },
 			h.recordBoot,
 		)
 	case h.startBootID == boot:

@@ -191,6 +191,18 @@ func (r Reboot) waitForNodeReady() step.Decision {
 	return nil
 }
 
+// WaitForBaseline delays a disruption while it is unknown whether a DaemonSet works, unless that one must recover in any case. It would
+// otherwise count as already broken, and a change that breaks it would reach the next machine.
+func (r Reboot) WaitForBaseline(required facts.Names) step.Decision {
+	node, _ := r.Machine.Node.Get()
+	d, found := facts.Find(node.DaemonSets, func(d facts.DaemonSet) bool { return d.IsStarting && !required.Has(d.Name) })
+	if !found {
+		return nil
+	}
+	return r.Wait(reasons.WaitingForMachine, "DaemonSet %s is starting on Node %s, and %s. Resumes automatically when it has started or "+
+		"failed", d.Name, node.Name, d.Problem)
+}
+
 // agentTime is how long a Node stays cordoned while it waits for a DaemonSet.
 const agentTime = 10 * time.Minute
 

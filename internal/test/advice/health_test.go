@@ -70,6 +70,18 @@ var healthStories = []story{
 		},
 	},
 	{
+		name: "DaemonSetStarts",
+		begin: func(w *world) {
+			composing(1, unchanged, "cp-1")(w)
+			a := w.runAgent(func(*box) bool { return false })
+			a.recreate("w-1", 1000)
+			w.repair = func() { a.recreate("w-1", 0) }
+			operationOn(v1alpha1.OperationReboot)(w, poolWorker)
+		},
+		told: saidBy("workflow"), ends: succeeded("workflow"),
+		ways: []follow{{words: "Resumes automatically when it has started or failed", do: repairAPI}},
+	},
+	{
 		name: "ClassBreaksDaemonSet",
 		begin: func(w *world) {
 			w.onVMs(1, 0)
@@ -118,6 +130,19 @@ func TestDaemonSetNeedsUncordon(t *testing.T) {
 	w.wait(20)
 	if w.await("both are rebooted", succeeded("workflow")); len(a.violations) > 0 {
 		t.Errorf("disrupted too early: %q", a.violations)
+	}
+}
+
+// TestStartingDaemonSetIsGuarded updates a DaemonSet together with a change that breaks it.
+func TestStartingDaemonSetIsGuarded(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.grown(1, "cp-1", "w-1")
+	w.runAgent(func(*box) bool { return false }).recreate("cp-1", 3)
+	w.rollOut(rebootPatch, breaksAgent)
+	w.wait(40)
+	if !bytes.Contains(w.box("cp-1").Active, []byte(breaksAgent)) || bytes.Contains(w.box("w-1").Active, []byte(breaksAgent)) {
+		t.Error("the change has not stopped at the first machine")
 	}
 }
 
@@ -186,7 +211,7 @@ func TestDaemonSetsRecoverFirst(t *testing.T) {
 			w.Kube.PrependReactor("list", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
 				l := &corev1.PodList{Items: w.selectPods(a)}
 				for _, p := range l.Items {
-					if strings.HasPrefix(p.Name, "agent-") {
+					if strings.HasPrefix(p.Name, "agent-") && p.Status.ContainerStatuses[0].State.Running != nil {
 						p.Status.ContainerStatuses[0].State.Running.StartedAt.Time = w.clock.Now().AddDate(1, 0, 0)
 					}
 				}

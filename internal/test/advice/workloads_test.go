@@ -293,6 +293,15 @@ func (a *agent) reconcile() {
 	}
 }
 
+// recreate replaces the pod on a machine with one that starts after the given number of turns.
+func (a *agent) recreate(machine string, turns int) {
+	b := a.w.box(machine)
+	p := a.w.pod("agent-" + b.Hostname())
+	p.CreationTimestamp, p.Status.ContainerStatuses = metav1.NewTime(a.w.clock.Now()), nil
+	a.state[b].runs, a.state[b].delay = false, turns
+	a.w.setReady(p, false)
+}
+
 func (a *agent) noteDisruption(b *box) {
 	for other, s := range a.state {
 		if other != b && s.isAwaited && !s.runs {
@@ -307,6 +316,11 @@ func (a *agent) report(b *box, s *agentState) {
 	if runs && !s.runs {
 		running := &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(a.w.clock.Now())}
 		p.Status.ContainerStatuses = []corev1.ContainerStatus{{State: corev1.ContainerState{Running: running}}}
+	}
+	if !runs {
+		p.Status.ContainerStatuses = []corev1.ContainerStatus{{State: corev1.ContainerState{
+			Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"},
+		}}}
 	}
 	s.runs, s.isAwaited = runs, s.isAwaited && !runs
 	a.w.setReady(p, runs)
