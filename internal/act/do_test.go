@@ -289,6 +289,31 @@ func TestFirstConfig(t *testing.T) {
 	}
 }
 
+// installingMachine is pulling its installer.
+type installingMachine struct{ testMachine }
+
+func (installingMachine) Status(context.Context) (talos.Status, error) {
+	return talos.Status{Installation: talos.PreparingInstaller}, nil
+}
+
+type installingClients struct {
+	Clients
+	machine installingMachine
+}
+
+func (c installingClients) Session(string) Session { return c.machine }
+
+// TestCorrectionNeedsBothInstallDisks checks that a configuration that cannot be read causes neither a reboot nor a new configuration.
+func TestCorrectionNeedsBothInstallDisks(t *testing.T) {
+	_, c := newRecorded(t)
+	l := &ledger{}
+	clients := installingClients{machine: installingMachine{newMachine(t, l, nil)}}
+	err := CorrectFirstConfig(t.Context(), stored(t, c), clients, Install{UUID: uuid, Config: []byte("config")})
+	if err == nil || !strings.Contains(err.Error(), "cannot compare the install disks") || len(sent(l)) > 0 {
+		t.Errorf("got the error %v and the calls %q", err, l.calls)
+	}
+}
+
 // TestEveryStepNeedsAnUncachedPermit also covers the steps that only write to the management cluster.
 func TestEveryStepNeedsAnUncachedPermit(t *testing.T) {
 	cached := step.NewTarget(facts.Cluster{Source: facts.Cache, TakenAt: now}, facts.Machine{ID: target.ID})
