@@ -58,4 +58,5 @@ func (r Release) Recording() (Recording, error) {
 	return Parse(string(text))
 }
 
-func installerOf(version string) string { return "ghcr.io/siderolabs/installer:" + version }
+// installerOf returns an image in a private registry, because Talos 1.14 has no installer outside the Image Factory.
+func installerOf(version string) string { return "registry.example.org/installer:" + version }
