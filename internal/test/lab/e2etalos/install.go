@@ -75,7 +75,8 @@ func (s *suite) wrongInstallerChecks() []probe.Check {
 	}
 }
 
-// olderMediumChecks add the worker. Its boot medium rejects the documents of the isolation patch, so it has its own patch at first.
+// olderMediumChecks add the worker. Its boot medium rejects the documents of the isolation patch, so its own patch first
+// points discovery to the host.
 func (s *suite) olderMediumChecks() []probe.Check {
 	worker, medium := s.worker(), s.artifacts.PreviousTalos
 	changeMedium := func(context.Context) error {
@@ -90,7 +91,9 @@ func (s *suite) olderMediumChecks() []probe.Check {
 		})
 	}
 	m := s.newMachine(workerName, v1alpha1.RoleWorker, worker)
-	m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{{Inline: isolationFields}}
+	m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{{
+		Inline: "{apiVersion: v1alpha1, kind: StaticHostConfig, name: " + guest.Host.String() + ", hostnames: [discovery.talos.dev]}",
+	}}
 	return []probe.Check{
 		{
 			Name: "the worker installs Talos " + s.artifacts.Talos + " from a boot medium with " + medium,

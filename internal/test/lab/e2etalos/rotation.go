@@ -23,7 +23,8 @@ import (
 var rotateCA = pair.booted(scenario{name: "rotate-ca", checks: func(s *suite) []probe.Check {
 	var old *clientconfig.Context
 	oldIsRejected := func(ctx context.Context) error { return s.rejectsClient(ctx, *old) }
-	return append(s.kubernetesCAChecks(), []probe.Check{
+	kubeconfig := &rest.Config{}
+	return append(s.kubernetesCAChecks(kubeconfig), []probe.Check{
 		{
 			Name: "after a Talos CA rotation, the published talosconfig works and the old client certificate does not",
 			Run: steps(
@@ -36,20 +37,22 @@ var rotateCA = pair.booted(scenario{name: "rotate-ca", checks: func(s *suite) []
 			),
 		},
 		{
-			Name: "both results hold after a power cut, while the provider is stopped",
-			Run:  s.afterPowerCut(s.onAll(isReady), oldIsRejected),
+			Name: "both rotations hold after a power cut, while the provider is stopped",
+			Run:  s.afterPowerCut(s.onAll(isReady), oldIsRejected, s.rejectsKubeconfig(kubeconfig)),
 		},
 		{Name: "the provider and the pods reach their APIs", Run: steps(s.healthy(), s.eventually(bootLimit, s.podsReachAPI()))},
 	}...)
 }})
 
-// kubernetesCAChecks follow the procedure of the manual.
-func (s *suite) kubernetesCAChecks() []probe.Check {
+// kubernetesCAChecks follow the procedure of the manual. They store the kubeconfig from before the rotation in old.
+func (s *suite) kubernetesCAChecks(old *rest.Config) []probe.Check {
 	op := s.newOperation(v1alpha1.TalosOperationSpec{Kind: v1alpha1.OperationRotateCA, Authority: "Kubernetes"})
 	var calls outageMeter
-	var old *rest.Config
-	readKubeconfig := func(ctx context.Context) (err error) {
-		old, err = s.workloadConfig(ctx)
+	readKubeconfig := func(ctx context.Context) error {
+		config, err := s.workloadConfig(ctx)
+		if err == nil {
+			*old = *config
+		}
 		return err
 	}
 	asksForRestarts := func(ctx context.Context) error {
@@ -73,7 +76,7 @@ func (s *suite) kubernetesCAChecks() []probe.Check {
 		},
 		{
 			Name: "the pods reach the API server with their ServiceAccount, and the old client certificate does not",
-			Run:  s.eventually(bootLimit, s.podsReachAPI(), func(ctx context.Context) error { return s.rejectsKubeconfig(ctx, old) }),
+			Run:  s.eventually(bootLimit, s.podsReachAPI(), s.rejectsKubeconfig(old)),
 		},
 		{Name: "the Service has answered throughout", Run: calls.stop(s.out, serviceLimit)},
 	}
@@ -93,19 +96,21 @@ func (s *suite) restartWeb(ctx context.Context) error {
 	return err
 }
 
-// rejectsKubeconfig returns nil if the API server does not authenticate a client certificate. The client trusts the published CA.
-func (s *suite) rejectsKubeconfig(ctx context.Context, old *rest.Config) error {
-	config, err := s.workloadConfig(ctx)
-	if err != nil {
-		return err
+// rejectsKubeconfig is met when the API server does not authenticate a client certificate. The client trusts the published CA.
+func (s *suite) rejectsKubeconfig(old *rest.Config) condition {
+	return func(ctx context.Context) error {
+		config, err := s.workloadConfig(ctx)
+		if err != nil {
+			return err
+		}
+		config.CertData, config.KeyData = old.CertData, old.KeyData
+		c, err := kubernetes.NewForConfig(config)
+		if err != nil {
+			return err
+		}
+		_, err = c.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+		return expect("the response to the old client certificate", kerrors.ReasonForError(err), metav1.StatusReasonUnauthorized)
 	}
-	config.CertData, config.KeyData = old.CertData, old.KeyData
-	c, err := kubernetes.NewForConfig(config)
-	if err != nil {
-		return err
-	}
-	_, err = c.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
-	return expect("the response to the old client certificate", kerrors.ReasonForError(err), metav1.StatusReasonUnauthorized)
 }
 
 // rejectsClient returns nil if every machine rejects a client certificate in the TLS handshake. The client trusts the published CA.
