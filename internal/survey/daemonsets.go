@@ -123,15 +123,17 @@ func (r DaemonSetReader) stateOf(
 // startTime is how long a pod may take to become ready or to be replaced, before it counts as broken.
 const startTime = 5 * time.Minute
 
-// isStarting reports whether a pod has only just started, or is likely to start or to be replaced soon. Pods cannot start on a Node that
-// is not Ready.
+// isStarting reports whether a pod has only just started, or is likely to start or to be replaced soon. Until a Node is Ready, only
+// pods in the host network can start.
 func (r DaemonSetReader) isStarting(p *corev1.Pod, n *corev1.Node, booted time.Time) bool {
 	isRecent := func(t time.Time) bool { return r.Now.Sub(t).Abs() < startTime }
-	isReady := func(c corev1.NodeCondition) bool { return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue }
+	isReady := func(c corev1.NodeCondition) bool {
+		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+	}
 	switch {
 	case r.Now.Sub(lastStart(p)).Abs() < r.Settle:
 		return true
-	case !slices.ContainsFunc(n.Status.Conditions, isReady):
+	case p.Status.Phase == corev1.PodFailed, !p.Spec.HostNetwork && !slices.ContainsFunc(n.Status.Conditions, isReady):
 		return false
 	case p.DeletionTimestamp != nil:
 		return isRecent(p.DeletionTimestamp.Time)

@@ -24,9 +24,9 @@ func TestStartingDaemonSets(t *testing.T) {
 	}
 	const recently = 2 * time.Minute
 	for name, tc := range map[string]struct {
-		container                             corev1.ContainerState
-		isReady, isNew, isDeleted, isRebooted bool
-		isNodeDown, want                      bool
+		container                              corev1.ContainerState
+		isReady, isNew, isDeleted, isRebooted  bool
+		isNodeDown, usesHost, isRejected, want bool
 	}{
 		"Settled":          {container: running(time.Minute), isReady: true, isNew: true},
 		"JustStarted":      {container: running(24 * time.Second), isReady: true, want: true},
@@ -34,6 +34,8 @@ func TestStartingDaemonSets(t *testing.T) {
 		"NeverReady":       {container: running(10 * time.Minute)},
 		"Pulling":          {container: waiting("ContainerCreating"), isNew: true, want: true},
 		"WithoutCNI":       {container: waiting("ContainerCreating"), isNew: true, isNodeDown: true},
+		"TheCNI":           {container: waiting("PodInitializing"), isNew: true, isNodeDown: true, usesHost: true, want: true},
+		"Rejected":         {isNew: true, isRejected: true},
 		"Crashing":         {container: waiting("CrashLoopBackOff"), isNew: true},
 		"BeingReplaced":    {container: running(10 * time.Minute), isReady: true, isDeleted: true, want: true},
 		"StatusOfLastBoot": {container: running(10 * time.Minute), isReady: true, isRebooted: true, want: true},
@@ -48,6 +50,9 @@ func TestStartingDaemonSets(t *testing.T) {
 			p := corev1.Pod{CreationTimestamp: age[tc.isNew], OwnerReferences: []metav1.OwnerReference{{UID: d.UID, Controller: new(true)}}}
 			p.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: status[tc.isReady]}}
 			p.Status.ContainerStatuses = []corev1.ContainerStatus{{State: tc.container}}
+			if p.Spec.HostNetwork = tc.usesHost; tc.isRejected {
+				p.Status.Phase = corev1.PodFailed
+			}
 			if tc.isDeleted {
 				p.DeletionTimestamp = new(ago(0))
 			}

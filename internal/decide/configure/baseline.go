@@ -51,7 +51,9 @@ func (h change) nextParts() facts.Names {
 // withKnownBaseline replaces a step that starts a change with a wait, while the working parts of the machine are uncertain.
 func (h change) withKnownBaseline(d step.Decision) step.Decision {
 	a, isAct := d.(step.Act)
-	if !isAct || !slices.Contains([]step.Step{step.Try, step.Stage, step.InstallTalos}, a.Step) || h.c.next().CutsOffPods {
+	starts := isAct && slices.Contains([]step.Step{step.Begin, step.Try, step.Stage, step.InstallTalos}, a.Step)
+	isRepeated := h.c.Last.Phase.IsSent() && h.c.Last.Change == h.c.ID()
+	if !starts || isRepeated || h.c.next().CutsOffPods {
 		return d
 	}
 	if wait := h.WaitForBaseline(h.nextParts()); wait != nil {

@@ -183,6 +183,14 @@ func NextStep(f facts.Cluster, t facts.MachineID, o Operation) step.Decision {
 	return step.Done{}
 }
 
+// awaitBaseline delays only a reboot. A rollback is a repair, and the other operations do not wait for DaemonSets afterward.
+func (h machineRun) awaitBaseline() step.Decision {
+	if h.o.Down != step.Reboot {
+		return nil
+	}
+	return h.WaitForBaseline("")
+}
+
 func (h machineRun) next() step.Decision {
 	if refusal := guard.Identity(h.Cluster, h.Machine.ID); refusal != nil {
 		return step.Refuse{Refusal: refusal}
@@ -206,7 +214,7 @@ func (h machineRun) next() step.Decision {
 			h.awaitHolds,
 			h.checkGuards,
 			h.awaitChecks,
-			func() step.Decision { return h.WaitForBaseline("") },
+			h.awaitBaseline,
 			h.recordBoot,
 		)
 	case h.startBootID == boot:
