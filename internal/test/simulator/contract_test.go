@@ -14,15 +14,16 @@ import (
 
 // A difference is a part of an observation in which the simulator may differ from real Talos.
 type difference struct {
-	// name selects observations, and state limits them to one section if it is set.
-	name, state string
+	// name selects observations, and state and version limit them to one section and one recording if they are set.
+	name, state, version string
 	// The simulator must return simulated where the recording has real.
 	real, simulated string
 	reason          string
 }
 
 const (
-	pullErrorPrefix = `1 error(s) occurred: failed to pull image "ghcr.io/siderolabs/installer:v1.99.0": ` +
+	retryPrefix     = "1 error(s) occurred: "
+	pullErrorPrefix = `failed to pull image "ghcr.io/siderolabs/installer:v1.99.0": ` +
 		`failed to resolve reference "ghcr.io/siderolabs/installer:v1.99.0": `
 	onlyDisplayed = "containerd and Talos's retry loop add this prefix. The provider only displays the text."
 )
@@ -33,7 +34,8 @@ var knownDifferences = []difference{
 		reason: "No simulated component uses these objects, and the provider does not inspect the content of a manifest.",
 	},
 	{name: "PullImage, missing", real: pullErrorPrefix, reason: onlyDisplayed},
-	{name: "UpgradeTalos, missing", real: pullErrorPrefix, reason: onlyDisplayed},
+	{name: "PullImage, missing", version: contract.Previous.Version, real: retryPrefix, reason: onlyDisplayed},
+	{name: "UpgradeTalos, missing", real: retryPrefix + pullErrorPrefix, reason: onlyDisplayed},
 	{
 		name: "Status", state: "without quorum", real: "[services]", simulated: "[services nodeReady]",
 		reason: "Talos keeps the last status of its Node. Without Kubernetes, a simulated Node is Ready only while etcd is healthy.",
@@ -84,6 +86,9 @@ func expectedObservations(t *testing.T, release contract.Release) contract.Recor
 		t.Fatal(err)
 	}
 	for _, d := range knownDifferences {
+		if d.version != "" && d.version != release.Version {
+			continue
+		}
 		used := false
 		for i, o := range expected {
 			if o.Name == d.name && (d.state == "" || d.state == o.Section) && strings.Contains(o.Value, d.real) {

@@ -76,7 +76,7 @@ func components(cfg config.Config) []component {
 }
 
 // publishControlPlane writes the configuration of the control plane's programs, and their manifests, which the kubelet reads.
-// Without the machine's own etcd there are none; while that is ill they stay as they are.
+// Without the machine's own etcd there are none. While it is unhealthy, Talos 1.14 removes them, and earlier versions keep them.
 func (s *system) publishControlPlane() {
 	cfg := s.activeConfig()
 	if !cfg.Machine().Type().IsControlPlane() || s.isCutOff() {
@@ -84,7 +84,7 @@ func (s *system) publishControlPlane() {
 	}
 	s.publishComponentConfigs(cfg)
 	etcd, _ := s.services.get("etcd")
-	if etcd.state != svcRunning {
+	if etcd.state != svcRunning || (!etcd.healthy && atLeast(s.version, "v1.14")) {
 		s.pods.offer(nil)
 		removeOthers[*k8s.StaticPod](s, nil)
 		return

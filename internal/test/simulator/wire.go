@@ -86,6 +86,7 @@ func (f *Fleet) newEtcdMember(s *system) (etcdService, error) {
 	}
 	svc, err := etcdmember.New(etcdmember.Options{
 		DataDir:      s.m.disks.etcdDir(),
+		KeepsDataDir: atLeast(s.version, "v1.14"),
 		PKIDir:       filepath.Join(s.m.fleet.opts.Dir, s.m.spec.Name, "pki"),
 		SnapshotPath: s.m.disks.etcdSnapshot(),
 		Binary:       s.etcdBinary(),

@@ -94,7 +94,11 @@ func (s *Service) discard() error {
 		return fmt.Errorf("failed to stop etcd: %w", s.life.Err())
 	}
 	s.halt()
-	if err := os.RemoveAll(s.o.DataDir); err != nil {
+	err := os.RemoveAll(s.o.DataDir)
+	if err == nil && s.o.KeepsDataDir {
+		err = os.Mkdir(s.o.DataDir, 0o700)
+	}
+	if err != nil {
 		return fmt.Errorf("failed to remove %s: %w", s.o.DataDir, err)
 	}
 	s.set(func(st *Status) { *st = Status{State: StateFinished, LastMessage: "Service finished successfully"} })

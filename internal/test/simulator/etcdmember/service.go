@@ -37,6 +37,8 @@ const (
 type Options struct {
 	// DataDir is /var/lib/etcd of the machine's EPHEMERAL.
 	DataDir string
+	// KeepsDataDir leaves an empty DataDir after a leave, as Talos 1.14 does.
+	KeepsDataDir bool
 	// SnapshotPath is /var/lib/etcd.snapshot. Its directory exists as long as EPHEMERAL is mounted.
 	SnapshotPath string
 	// PKIDir is where the member's certificates lie while etcd runs. It belongs to this member alone.
