@@ -70,7 +70,10 @@ func (s *suite) adoptionChecks(writeFiles func(dir string) error, export func(co
 		},
 		{
 			Name: "with full management policies, the provider reports that the machines are in sync",
-			Run:  steps(func(ctx context.Context) error { return createAll(ctx, s.kube, manifests) }, s.eventually(bootLimit, s.reportsInSync, s.settled)),
+			Run: steps(
+				func(ctx context.Context) error { return createAll(ctx, s.kube, manifests) },
+				s.eventually(bootLimit, s.reportsInSync, s.settled),
+			),
 		},
 		{
 			Name: "after another poll interval, each machine still has its configuration version and its boot ID",

@@ -54,8 +54,8 @@ var trio = storedCluster{
 	},
 }
 
-// blank completes a scenario that has the machines of the cluster, with empty disks.
-func (c storedCluster) blank(sc scenario) scenario {
+// uninstalled completes a scenario that has the machines of the cluster, with empty disks.
+func (c storedCluster) uninstalled(sc scenario) scenario {
 	checks := sc.checks
 	sc.profile, sc.guests, sc.usesHostEtcd = c.profile, c.guests, c.usesHostEtcd
 	sc.checks = func(s *suite) []probe.Check {
@@ -78,7 +78,7 @@ func (c storedCluster) booted(sc scenario) scenario {
 		boot.Run = steps(s.saveCopy(c), s.powerOn, s.lab.StartProvider, s.lab.AwaitProvider, c.settle(s))
 		return slices.Concat(c.create(s), []probe.Check{boot}, checks(s))
 	}
-	return c.blank(sc)
+	return c.uninstalled(sc)
 }
 
 // copyDir returns the directory of the copy that fits the images and the settings of the lab. A copy is used only on the day on which it

@@ -117,8 +117,14 @@ func (s *suite) volumeChecks() []probe.Check {
 		{
 			Name: "the file on the user volume is readable after a reinstall",
 			Run: steps(
-				s.createCluster, s.eventually(rolloutLimit, s.on(worker, isReady, hasFile(keptFile, keptContent))), s.healthy(),
-				s.eventually(bootLimit, s.hasSlots("u-locked", "0"), s.reports(workerName, v1alpha1.TypeRemovable, reasons.VolumeNotListed, "u-locked")),
+				s.createCluster,
+				s.eventually(rolloutLimit, s.on(worker, isReady, hasFile(keptFile, keptContent))),
+				s.healthy(),
+				s.eventually(
+					bootLimit,
+					s.hasSlots("u-locked", "0"),
+					s.reports(workerName, v1alpha1.TypeRemovable, reasons.VolumeNotListed, "u-locked"),
+				),
 			),
 		},
 	}

@@ -35,7 +35,7 @@ const lowLoadPatch = `cluster: {etcd: {extraArgs: {backend-batch-interval: 5s, l
 `
 
 // gettingStarted creates three control plane nodes behind a virtual IP, with the commands of the manual.
-var gettingStarted = trio.blank(scenario{name: "getting-started", checks: func(s *suite) []probe.Check {
+var gettingStarted = trio.uninstalled(scenario{name: "getting-started", checks: func(s *suite) []probe.Check {
 	var failures failureWatch
 	var polls outageMeter
 	return slices.Concat([]probe.Check{{Name: "the lab watches for errors", Run: failures.start(s)}}, s.creationChecks(), []probe.Check{

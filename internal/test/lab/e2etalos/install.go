@@ -37,11 +37,14 @@ func (s *suite) firstBoot() probe.Check {
 	for _, g := range s.guests {
 		booted = append(booted, inMaintenance(g))
 	}
-	return probe.Check{Name: "the machines with empty disks boot into maintenance mode", Run: steps(s.powerOn, s.eventually(bootLimit, booted...))}
+	return probe.Check{
+		Name: "the machines with empty disks boot into maintenance mode",
+		Run:  steps(s.powerOn, s.eventually(bootLimit, booted...)),
+	}
 }
 
 // install creates a cluster despite wrong installers and an older boot medium, and verifies that a change without a reboot is permanent.
-var install = pair.blank(scenario{name: "install", needsPreviousMinor: true, checks: func(s *suite) []probe.Check {
+var install = pair.uninstalled(scenario{name: "install", needsPreviousMinor: true, checks: func(s *suite) []probe.Check {
 	return slices.Concat([]probe.Check{s.firstBoot()}, s.wrongInstallerChecks(), s.olderMediumChecks(), s.liveChangeChecks(), []probe.Check{
 		{Name: "the machines shut down, and other scenarios get a copy", Run: s.saveCopy(pair)},
 	})

@@ -15,7 +15,10 @@ import (
 
 // fromMaintenanceMode returns the checks of a scenario that creates its own cluster, between a first boot and a final deletion.
 func (s *suite) fromMaintenanceMode(checks []probe.Check) []probe.Check {
-	prepare := probe.Check{Name: "the provider is configured", Run: func(ctx context.Context) error { return s.create(ctx, s.newProviderConfig()) }}
+	prepare := probe.Check{
+		Name: "the provider is configured",
+		Run:  func(ctx context.Context) error { return s.create(ctx, s.newProviderConfig()) },
+	}
 	all := []probe.Check{prepare, s.firstBoot()}
 	return append(append(all, checks...), probe.Check{
 		Name: "the objects can be deleted without a teardown",
