@@ -68,7 +68,7 @@ slow-status: ## List the slow checks, and whether their inputs changed since the
 	@$(SLOW) -status $(if $(filter-out 0,$(STRICT)),-strict)
 
 .PHONY: qualify
-qualify: tools ## Run the parts of the release set that have not passed since the previous release (up to three hours); needs root
+qualify: tools ## Run the parts of the release set that have not passed since the previous release (several hours); needs root
 	@$(SLOW) -qualify
 
 .PHONY: e2e

@@ -11,7 +11,7 @@ import (
 // UntaggedRelease is the last release that has no version tag.
 const UntaggedRelease = "90582b77"
 
-// ReleaseSet names the parts that must pass once between two releases. Together they take less than three hours on two cores.
+// ReleaseSet names the parts that must pass once between two releases.
 var ReleaseSet = []string{
 	"model-removal", "model-workflows", "faults", "kill-removal", "kill-restore", "e2e-short", "e2e-class", "e2e-upgrade",
 	"talos-install", "talos-reboot", "talos-firewall", "talos-rotate-ca", "talos-restore", "talos-talos-upgrade", "talos-restore-survivor",
