@@ -80,6 +80,8 @@ func (b *builder) networkLayer(name, source string) *tree {
 	t := newUserland(b.debian)
 	t.program(b.debian, name, source)
 	t.debianPrograms(b.debian, "usr/sbin/nft")
+	// Without this file, nft lists tcp as 6. After a restart, kube-proxy then deletes the entry of every Service as a leftover.
+	t.file("etc/protocols", b.debian.Path("etc/protocols"))
 	return t
 }
 
