@@ -41,6 +41,8 @@ type ChangeRecord struct {
 	NodeBefore string `json:"nodeBefore,omitempty"`
 	// WorkedBefore has the format of the same field in the status of an operation.
 	WorkedBefore string `json:"workedBefore,omitempty"`
+	// FailingPods lists the pods of those DaemonSets that were failing when a try started, separated by commas.
+	FailingPods string `json:"failingPods,omitempty"`
 	// Postponements counts the drains that have timed out in a row. Blockers lists the pods that remained, separated by commas.
 	Postponements int    `json:"postponements,omitempty"`
 	Blockers      string `json:"blockers,omitempty"`

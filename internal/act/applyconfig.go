@@ -159,6 +159,7 @@ func (a *Actor) changeConfig(ctx context.Context, j Job, t Target, d step.Act) e
 		return a.recordChange(ctx, j.Object, recordAfter(d, before, given))
 	case step.Try:
 		given = given.To(phase.Tried)
+		given.FailingPods = string(d.FailingPods)
 	default:
 		given = given.To(phase.Staged)
 	}

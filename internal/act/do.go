@@ -90,7 +90,8 @@ func (a *Actor) Do(ctx context.Context, j Job, d step.Act) error {
 	switch d.Step {
 	case step.Record:
 		return a.recordRemoval(ctx, j.Lock, j.Object, d.Record)
-	case step.Cordon, step.Drain, step.Uncordon, step.TakeOut, step.UpdateNode, step.DeleteNode, step.DeleteRestoredNode, step.DeleteClaims:
+	case step.Cordon, step.Drain, step.Uncordon, step.TakeOut, step.UpdateNode, step.DeleteNode, step.DeleteRestoredNode, step.DeleteClaims,
+		step.RestartPod:
 		return a.doNodeStep(ctx, j, t, d)
 	case step.RemoveMember:
 		return a.removeMember(ctx, j.Lock, d, t, d.Member, j.peers())
@@ -208,6 +209,8 @@ func (a *Actor) doNodeStep(ctx context.Context, j Job, t Target, d step.Act) err
 	case step.DeleteNode:
 		t.Node = cmp.Or(d.Node, t.Node)
 		return a.deleteNode(ctx, j.Lock, d, t, k)
+	case step.RestartPod:
+		return a.restartPod(ctx, j.Lock, d, t, k)
 	case step.DeleteClaims:
 		return a.deleteClaims(ctx, j.Lock, d, t, k)
 	case step.DeleteRestoredNode: // The Node has no machine to compare its identity with.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -11,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/internal/decide/step"
 )
 
 // RestartSystemWorkloads starts a rolling restart of the Deployments, DaemonSets and StatefulSets in kube-system. A repeated call with the
@@ -22,6 +25,17 @@ func RestartSystemWorkloads(ctx context.Context, kube kubernetes.Interface, caus
 	return errors.Join(
 		patchAll(ctx, apps.DaemonSets(ns), patch), patchAll(ctx, apps.Deployments(ns), patch), patchAll(ctx, apps.StatefulSets(ns), patch),
 	)
+}
+
+func (a *Actor) restartPod(ctx context.Context, lock Lock, d step.Act, t Target, k kubernetes.Interface) error {
+	if err := a.checkPermitAndLock(ctx, lock, d, t); err != nil {
+		return err
+	}
+	namespace, name, _ := strings.Cut(d.Pod, "/")
+	if err := k.CoreV1().Pods(namespace).Delete(ctx, name, metav1.DeleteOptions{}); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("cannot delete pod %s: %w", d.Pod, err)
+	}
+	return nil
 }
 
 // A patchable is the client of one kind in one namespace.

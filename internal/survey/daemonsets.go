@@ -114,6 +114,7 @@ func (r DaemonSetReader) stateOf(
 		}
 		if p.DeletionTimestamp == nil {
 			state.Problem, shouldRun = r.podProblem(p, booted), true
+			state.Pod, state.IsBackedOff = p.Namespace+"/"+p.Name, hasContainer(p, isBackedOff)
 		}
 		state.IsStarting = state.Problem != "" && (state.IsStarting || r.isStarting(p, n, booted))
 	}
@@ -139,15 +140,22 @@ func (r DaemonSetReader) isStarting(p *corev1.Pod, n *corev1.Node, booted time.T
 		return isRecent(p.DeletionTimestamp.Time)
 	}
 	return (isRecent(p.CreationTimestamp.Time) || isRecent(booted)) &&
-		!slices.ContainsFunc(slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses), func(c corev1.ContainerStatus) bool {
-			return hasFailed(c.State, booted)
-		})
+		!hasContainer(p, func(s corev1.ContainerState) bool { return isBackedOff(s) || hasCrashed(s, booted) })
 }
 
-// hasFailed ignores a container that a reboot has ended.
-func hasFailed(s corev1.ContainerState, booted time.Time) bool {
-	return (s.Terminated != nil && s.Terminated.ExitCode != 0 && !s.Terminated.StartedAt.Time.Before(booted)) ||
-		(s.Waiting != nil && s.Waiting.Reason != "ContainerCreating" && s.Waiting.Reason != "PodInitializing")
+func hasContainer(p *corev1.Pod, matches func(corev1.ContainerState) bool) bool {
+	all := slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses)
+	return slices.ContainsFunc(all, func(c corev1.ContainerStatus) bool { return matches(c.State) })
+}
+
+// isBackedOff ignores other errors, which also appear briefly after the start of a kubelet.
+func isBackedOff(s corev1.ContainerState) bool {
+	return s.Waiting != nil && (s.Waiting.Reason == "CrashLoopBackOff" || s.Waiting.Reason == "ImagePullBackOff")
+}
+
+// hasCrashed ignores a container that a reboot has ended.
+func hasCrashed(s corev1.ContainerState, booted time.Time) bool {
+	return s.Terminated != nil && s.Terminated.ExitCode != 0 && !s.Terminated.StartedAt.Time.Before(booted)
 }
 
 // lastStart returns when the newest running container of a pod has started.

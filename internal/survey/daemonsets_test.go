@@ -37,6 +37,7 @@ func TestStartingDaemonSets(t *testing.T) {
 		"TheCNI":           {container: waiting("PodInitializing"), isNew: true, isNodeDown: true, usesHost: true, want: true},
 		"Rejected":         {isNew: true, isRejected: true},
 		"Crashing":         {container: waiting("CrashLoopBackOff"), isNew: true},
+		"KubeletStarts":    {container: waiting("CreateContainerConfigError"), isRebooted: true, want: true},
 		"BeingReplaced":    {container: running(10 * time.Minute), isReady: true, isDeleted: true, want: true},
 		"StatusOfLastBoot": {container: running(10 * time.Minute), isReady: true, isRebooted: true, want: true},
 		"EndedByTheReboot": {container: exited(10 * time.Minute), isRebooted: true, want: true},

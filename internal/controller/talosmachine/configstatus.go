@@ -176,7 +176,7 @@ func (v configWorkflow) reportStep(o step.Outcome) {
 	case step.Confirm:
 		reason, done = reasons.Verifying, eventConfigChanged
 		v.recordDuration()
-	case step.Try, step.Revert, step.Discard, step.UpdateNode, step.DeleteNode:
+	case step.Try, step.Revert, step.Discard, step.UpdateNode, step.DeleteNode, step.RestartPod:
 		reason, done = reasons.Verifying, eventConfigChanged
 	case step.RecordFailure:
 		reason, done = v.revertReason(), eventConfigReverted

@@ -61,3 +61,28 @@ func (h change) withKnownBaseline(d step.Decision) step.Decision {
 	}
 	return d
 }
+
+// failingPods returns the pods that an earlier change has broken, and that the next one must repair.
+func (h change) failingPods() facts.Names {
+	node, _ := h.Machine.Node.Get()
+	var pods []string
+	for _, d := range node.DaemonSets {
+		if d.Problem != "" && d.Pod != "" && h.nextParts().Has(d.Name) {
+			pods = append(pods, d.Pod)
+		}
+	}
+	return facts.NamesOf(pods...)
+}
+
+// restartBackedOffPod replaces a pod that was already failing before the try. The backoff of the kubelet can last as long as the try, so
+// Talos would otherwise revert a change that repairs the pod.
+func (h change) restartBackedOffPod() step.Decision {
+	node, _ := h.Machine.Node.Get()
+	d, found := facts.Find(node.DaemonSets, func(d facts.DaemonSet) bool { return d.IsBackedOff && h.c.Last.FailingPods.Has(d.Pod) })
+	if !found {
+		return nil
+	}
+	a := h.Act(step.RestartPod, "Deleting the failing pod %s, so that DaemonSet %s starts with the new configuration", d.Pod, d.Name)
+	a.Pod = d.Pod
+	return a
+}

@@ -51,7 +51,7 @@ func (h change) decide() step.Decision {
 	case nil:
 		return step.Done{}
 	case step.Act:
-		d.NodeBefore, d.WorkedBefore = h.nextBaseline(), h.nextParts()
+		d.NodeBefore, d.WorkedBefore, d.FailingPods = h.nextBaseline(), h.nextParts(), h.failingPods()
 		return d
 	default:
 		return h.SetLockAction(d, h.c.Underway, h.isPostponed())
@@ -155,7 +155,7 @@ func (h change) next() step.Decision {
 	case Reverted:
 		return step.First(h.deleteFormerNode, h.refuseFailedChange)
 	case Unsaved:
-		return step.First(h.checkBootable, h.awaitRevert, h.Finish, h.confirm)
+		return step.First(h.checkBootable, h.awaitRevert, h.restartBackedOffPod, h.Finish, h.confirm)
 	case InSync:
 		return step.First(h.checkNextBoot, h.verifyChangedKeys, h.Finish, h.confirm, h.updateNode)
 	case Unknown:

@@ -240,6 +240,10 @@ var configs = map[string]Config{
 		Last:       Last{Phase: phase.Tried, Change: "c1", WorkedBefore: "api-port,cni"},
 		Underway:   true,
 	},
+	"tried-correction": {
+		BootID: boot, Active: facts.Of(true), Persistent: facts.Of(false), Underway: true,
+		Last: Last{Phase: phase.Tried, Change: "c2", WorkedBefore: "cni", FailingPods: "system/cni-1"},
+	},
 	"corrects-agents": {
 		BootID: boot, Active: facts.Of(false), Persistent: facts.Of(false), NeedsReboot: facts.Of(false),
 		Change: "c2", Last: Last{Phase: phase.Tried, Change: "c1", WorkedBefore: "cni"}, Underway: true,
@@ -332,6 +336,9 @@ func TestScenarios(t *testing.T) {
 		}
 		if act.Step == step.Try && act.WorkedBefore != "" {
 			detail += fmt.Sprintf("  working parts: %s\n", act.WorkedBefore)
+		}
+		if act.Step == step.Try && act.FailingPods != "" {
+			detail += fmt.Sprintf("  failing pods: %s\n", act.FailingPods)
 		}
 		if act.PowerCycle && act.Step != step.Rollback {
 			detail = "  through the firmware\n"

@@ -150,6 +150,8 @@ type Last struct {
 	NodeBefore facts.Readiness
 	// WorkedBefore holds the working parts of the machine before the change.
 	WorkedBefore facts.Names
+	// FailingPods are the pods of the required DaemonSets that were failing when a try started.
+	FailingPods facts.Names
 	// Recovering is true for some minutes after a change that was reverted. The Node may still be affected by that change.
 	Recovering bool
 	// Why is the error with which the machine rejected the change, or empty.

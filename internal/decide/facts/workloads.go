@@ -26,6 +26,9 @@ type DaemonSet struct {
 	Name, Problem string
 	// IsStarting is true if it is too early to tell whether a pod with a Problem works. That state ends within minutes.
 	IsStarting bool
+	// Pod is its pod as namespace/name, or empty. IsBackedOff is true if the kubelet delays the next attempt to start that pod.
+	Pod         string
+	IsBackedOff bool
 }
 
 // Names is a set of object names in the form in which records store it: sorted, and separated by commas.

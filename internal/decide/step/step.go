@@ -81,6 +81,8 @@ const (
 	TakeOut Step = "TakeOut"
 	// UpdateNode sets the desired labels and taints that the machine is not allowed to set on its own Node.
 	UpdateNode Step = "UpdateNode"
+	// RestartPod deletes the pod Act.Pod, which its DaemonSet then creates again.
+	RestartPod Step = "RestartPod"
 	// SyncManifests applies the Kubernetes manifests of a control plane to the workload cluster.
 	SyncManifests Step = "SyncManifests"
 	// Reset wipes the machine.
@@ -114,13 +116,15 @@ type Act struct {
 	Member facts.MemberID
 	// Node is the name of the Node that a DeleteNode or DeleteRestoredNode step deletes.
 	Node string
+	// Pod is the pod that a RestartPod step deletes, as namespace/name.
+	Pod string
 	// Volumes are those whose claims a DeleteClaims step deletes.
 	Volumes []facts.LocalVolume
 	// NodeBefore and WorkedBefore are the baseline for the health check after a change. A step that records the change records them too.
 	NodeBefore   facts.Readiness
 	WorkedBefore facts.Names
-	// Blockers are the pods that a Postpone step records.
-	Blockers facts.Names
+	// Blockers are the pods that a Postpone step records, and FailingPods are those that a Try step records.
+	Blockers, FailingPods facts.Names
 	// PowerCycle is true if a Reboot or UpgradeTalos step passes through the firmware.
 	PowerCycle bool
 	// Irreversible is true if this step is at or past the point of no return.

@@ -168,6 +168,7 @@ func lastChange(mg *v1alpha1.TalosMachine, r v1alpha1.ChangeRecord) configure.La
 	return configure.Last{
 		Change: r.Change, Phase: r.Phase(), Talos: r.TalosVersion(), Why: r.Why, With: r.With(), Repeated: r.Repeated,
 		NodeBefore: before, WorkedBefore: parts, Postponements: r.Postponements, Blockers: facts.Names(r.Blockers),
+		FailingPods: facts.Names(r.FailingPods),
 	}
 }
 

@@ -146,6 +146,20 @@ func TestStartingDaemonSetIsGuarded(t *testing.T) {
 	}
 }
 
+// TestCorrectionRestartsCrashingPod has a pod whose backoff ends only after the try of the correction.
+func TestCorrectionRestartsCrashingPod(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.grown(1, "cp-1", "w-1")
+	a := w.runAgent(func(*box) bool { return false })
+	a.backoff = 1000
+	w.rollOut(livePatch, breaksAgent)
+	w.await("the agent crashes", func(*world) bool { return !a.state[w.box("cp-1")].runs })
+	w.wait(4)
+	w.rollOut(livePatch, "corrected")
+	w.await("the correction reaches the last machine", func(w *world) bool { return bytes.Contains(w.box("w-1").Active, []byte("corrected")) })
+}
+
 // TestRepairOvertakesOnlyAPIServer has a patch that repairs the other API servers, while the only working one is first in the order.
 func TestRepairOvertakesOnlyAPIServer(t *testing.T) {
 	t.Parallel()

@@ -246,6 +246,8 @@ const breaksAgent = "breaks-agent"
 type agent struct {
 	w          *world
 	startDelay int
+	// backoff is the number of turns for which the kubelet does not restart a pod that has crashed.
+	backoff int
 	// fails reports whether the agent crashes on a machine for a reason other than its configuration.
 	fails func(*box) bool
 	state map[*box]*agentState
@@ -277,9 +279,12 @@ func (a *agent) reconcile() {
 		}
 		if a.state[b] == nil {
 			a.state[b] = &agentState{boots: b.Boots, config: b.Active}
-			a.w.run(n.Name, "agent-"+n.Name, ownedBy("DaemonSet", "agent"))
 		}
 		s := a.state[b]
+		if a.w.pod("agent-"+n.Name) == nil {
+			a.w.run(n.Name, "agent-"+n.Name, ownedBy("DaemonSet", "agent"))
+			s.delay = 0
+		}
 		if s.boots != b.Boots || !bytes.Equal(s.config, b.Active) || (n.Spec.Unschedulable && !s.isCordoned) {
 			a.noteDisruption(b)
 		}
@@ -318,6 +323,7 @@ func (a *agent) report(b *box, s *agentState) {
 		p.Status.ContainerStatuses = []corev1.ContainerStatus{{State: corev1.ContainerState{Running: running}}}
 	}
 	if !runs {
+		s.delay = a.backoff
 		p.Status.ContainerStatuses = []corev1.ContainerStatus{{State: corev1.ContainerState{
 			Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"},
 		}}}

@@ -99,6 +99,7 @@ var steps = []row{
 	{kube + "core/v1.PersistentVolumeClaimInterface.Delete", []string{"internal/act.Actor.deleteClaims"}},
 	{kube + "rbac/v1.ClusterRoleBindingInterface.Delete", []string{"internal/act.putBinding"}},
 	{kube + "core/v1.NodeInterface.Delete", []string{"internal/act.Actor.deleteNode"}},
+	{kube + "core/v1.PodInterface.Delete", []string{"internal/act.Actor.restartPod"}},
 	{"k8s.io/kubectl/pkg/drain.Helper.EvictPod", []string{"internal/act.evict"}},
 	{"sigs.k8s.io/controller-runtime/pkg/client.Writer.Delete", []string{
 		"internal/kube/clusterlock.Locks.delete", "internal/controller/taloscluster.pkiStore.remove",
@@ -127,6 +128,7 @@ var proofs = []row{
 		"internal/decide/configure.change.postpone",
 		"internal/decide/configure.change.recordFallback",
 		"internal/decide/configure.change.recordRevert",
+		"internal/decide/configure.change.restartBackedOffPod",
 		"internal/decide/configure.change.restartDrainTimer",
 		"internal/decide/configure.change.revertStaleTry",
 		"internal/decide/configure.change.stage",
