@@ -14,7 +14,7 @@ const UntaggedRelease = "90582b77"
 // ReleaseSet names the parts that must pass once between two releases.
 var ReleaseSet = []string{
 	"model-removal", "model-workflows", "faults", "kill-removal", "kill-restore", "e2e-short", "e2e-class", "e2e-upgrade",
-	"talos-install", "talos-reboot", "talos-firewall", "talos-rotate-ca", "talos-restore", "talos-talos-upgrade", "talos-restore-survivor",
+	"talos-install", "talos-reboot", "talos-rotate-ca", "talos-restore", "talos-talos-upgrade", "talos-restore-survivor",
 	"talos-removal", "talos-getting-started", "talos-self-managed",
 }
 

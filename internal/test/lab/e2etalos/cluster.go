@@ -78,6 +78,7 @@ func (s *suite) newCluster() *v1alpha1.TalosCluster {
 	cluster.Spec.WriteConnectionSecretToReference = &xpv2.LocalSecretReference{Name: connectionSecret}
 	cluster.Spec.ForProvider = v1alpha1.TalosClusterParameters{
 		Endpoint:      endpoint,
+		CertSANs:      []string{guest.Host.String()}, // A worker reaches trustd through the endpoint.
 		ControlPlane:  v1alpha1.ControlPlaneParameters{Count: 1},
 		Versions:      v1alpha1.ClusterVersions{Talos: s.profile.release.Version, Kubernetes: talosimage.Kubernetes},
 		Network:       &v1alpha1.ClusterNetwork{CNI: s.profile.cni},

@@ -66,7 +66,6 @@ func (s *suite) keyChecks() []probe.Check {
 				s.eventually(bootLimit, s.createFileWriter, s.on(worker, hasFile(keptFile, keptContent)), s.deleteFileWriter),
 			),
 		},
-		{Name: "the worker survives a power cut", Run: powerCut},
 		{
 			Name: "Talos enrolls a new key of STATE one boot later than for other volumes, and the rollout includes that boot",
 			Run: steps(

@@ -41,10 +41,11 @@ portSelector: {ports: [4789], protocol: udp}
 ingress: [{subnet: 10.5.0.0/24}]
 `
 
-// firewall verifies that a firewall that omits the provider's address is never confirmed, although it keeps established connections.
-var firewall = pair.booted(scenario{name: "firewall", checks: func(s *suite) []probe.Check {
+// firewallChecks verify that a firewall that omits the provider's address is never confirmed, although it keeps established connections.
+// They outlast a try, so the unchanged revision of the worker also shows that Talos does not revert the preceding change.
+func (s *suite) firewallChecks(worker *revision) []probe.Check {
 	locked := s.controlPlane()
-	var controlPlane, worker revision
+	var controlPlane revision
 	record := s.eventually(queryTimeout, s.on(locked, controlPlane.read))
 	lockOut := func(ctx context.Context) error {
 		return s.on(locked, controlPlane.isSameBoot, func(ctx context.Context, established *talosclient.Client) error {
@@ -58,7 +59,7 @@ var firewall = pair.booted(scenario{name: "firewall", checks: func(s *suite) []p
 	return []probe.Check{
 		{
 			Name: "a firewall that omits the provider's address blocks new connections to one machine, and keeps established ones",
-			Run:  steps(record, s.eventually(queryTimeout, s.on(s.worker(), worker.read)), lockOut),
+			Run:  steps(record, lockOut),
 		},
 		{
 			Name: "that machine reverts the patch without a reboot, and the provider reports the revert",
@@ -74,7 +75,7 @@ var firewall = pair.booted(scenario{name: "firewall", checks: func(s *suite) []p
 		},
 		{Name: "the cluster is healthy after the patch is removed", Run: steps(s.setPatch("firewall", "", ""), s.healthy())},
 	}
-}})
+}
 
 // unreachable is met when the Talos API port of a machine does not accept a connection.
 func unreachable(m *guest.Machine) condition {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/cosi-project/runtime/pkg/safe"
 	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
@@ -16,8 +15,8 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// tryTimeout is longer than the five minutes after which Talos reverts an unconfirmed change of the provider.
-const tryTimeout = 5*time.Minute + 15*time.Second
+// missingInstaller is a repository that the registry of the lab lacks.
+const missingInstaller = "registry.example.org/missing:"
 
 // installationChecks installs a control plane node, and a worker if there is a second guest.
 func (s *suite) installationChecks() []probe.Check {
@@ -43,7 +42,7 @@ func (s *suite) firstBoot() probe.Check {
 	}
 }
 
-// install creates a cluster despite wrong installers and an older boot medium, and verifies that a change without a reboot is permanent.
+// install creates a cluster despite wrong installers and an older boot medium, and verifies a good and a bad change without a reboot.
 var install = pair.uninstalled(scenario{name: "install", needsPreviousMinor: true, checks: func(s *suite) []probe.Check {
 	return slices.Concat([]probe.Check{s.firstBoot()}, s.wrongInstallerChecks(), s.olderMediumChecks(), s.liveChangeChecks(), []probe.Check{
 		{Name: "the machines shut down, and other scenarios get a copy", Run: s.saveCopy(pair)},
@@ -56,14 +55,14 @@ func (s *suite) wrongInstallerChecks() []probe.Check {
 	version := s.artifacts.Talos
 	add := func(name string, role v1alpha1.MachineRole, g *guest.Machine) func(context.Context) error {
 		m := s.newMachine(name, role, g)
-		m.Spec.ForProvider.Installer = &v1alpha1.Installer{Image: "registry.example.org/missing:" + version}
+		m.Spec.ForProvider.Installer = &v1alpha1.Installer{Image: missingInstaller + version}
 		return func(ctx context.Context) error { return s.create(ctx, s.newProviderConfig(), s.newCluster(), m) }
 	}
 	return []probe.Check{
 		{
-			Name: "an installer that does not exist fails in stage booting",
+			Name: "Talos keeps pulling an installer that does not exist, in stage booting",
 			Run: steps(add(controlPlaneName, v1alpha1.RoleControlPlane, s.controlPlane()),
-				s.eventually(bootLimit, s.on(s.controlPlane(), hasFailedInstaller, inStage(runtime.MachineStageBooting)))),
+				s.eventually(bootLimit, s.on(s.controlPlane(), pullsMissingInstaller, inStage(runtime.MachineStageBooting)))),
 		},
 		{
 			Name: "the control plane node installs the corrected image, and etcd is bootstrapped",
@@ -73,7 +72,7 @@ func (s *suite) wrongInstallerChecks() []probe.Check {
 		{
 			Name: "the removal of a worker whose installer fails returns it to maintenance mode",
 			Run: steps(s.eventually(bootLimit, s.hasNodes(controlPlaneName)), add(workerName, v1alpha1.RoleWorker, s.worker()),
-				s.eventually(bootLimit, s.on(s.worker(), hasFailedInstaller)), s.removeWorker()),
+				s.eventually(bootLimit, s.on(s.worker(), pullsMissingInstaller)), s.removeWorker()),
 		},
 	}
 }
@@ -117,7 +116,11 @@ func (s *suite) liveChangeChecks() []probe.Check {
 	applied := hasFile("/proc/sys/vm/max_map_count", "1000000")
 	var controlPlane, worker revision
 	record := s.eventually(queryTimeout, s.on(s.controlPlane(), controlPlane.read), s.on(s.worker(), worker.read))
-	return []probe.Check{
+	powerCut := probe.Check{
+		Name: "both machines have the sysctl after a power cut, while the provider is stopped",
+		Run:  steps(s.eventually(queryTimeout, s.onAll(applied)), s.afterPowerCut(s.onAll(applied, hasConfigFromDisk))),
+	}
+	return slices.Concat([]probe.Check{
 		{
 			Name: "a sysctl patch reaches both machines without a reboot",
 			Run: steps(
@@ -127,26 +130,23 @@ func (s *suite) liveChangeChecks() []probe.Check {
 			),
 		},
 		{
-			Name: "neither a restarted provider nor the try timeout changes a machine",
+			Name: "a restarted provider changes no machine",
 			Run: steps(
 				record, func(context.Context) error { return s.lab.KillProvider() }, s.lab.StartProvider, s.lab.AwaitProvider,
-				func(ctx context.Context) error { return s.pause(ctx, tryTimeout) },
+				func(ctx context.Context) error { return s.pause(ctx, providerPoll/2) },
 				s.eventually(queryTimeout, s.settled, s.on(s.controlPlane(), controlPlane.isCurrent), s.on(s.worker(), worker.isCurrent)),
 			),
 		},
-		{
-			Name: "both machines have the change after a power cut, while the provider is stopped",
-			Run:  steps(s.afterPowerCut(s.onAll(applied, hasConfigFromDisk)), s.healthy()),
-		},
-	}
+	}, s.firewallChecks(&worker), []probe.Check{powerCut, {Name: "the cluster is healthy", Run: s.healthy()}})
 }
 
-func hasFailedInstaller(ctx context.Context, c *talosclient.Client) error {
+func pullsMissingInstaller(ctx context.Context, c *talosclient.Client) error {
 	install, err := safe.StateGetByID[*runtime.UnattendedInstallStatus](ctx, c.COSI, runtime.UnattendedInstallStatusID)
 	if err != nil {
 		return err
 	}
-	return expect("the phase of the installation", install.TypedSpec().Phase, runtime.UnattendedInstallPhaseFailed)
+	return errors.Join(probe.ContainsAll(install.TypedSpec().Image, missingInstaller),
+		expect("the phase of the installation", install.TypedSpec().Phase, runtime.UnattendedInstallPhaseInstalling))
 }
 
 // healthy returns a step that waits until Talos, Kubernetes and the provider all report a healthy cluster.

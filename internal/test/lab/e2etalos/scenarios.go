@@ -27,7 +27,7 @@ type scenario struct {
 }
 
 var scenarios = []scenario{
-	install, reboot, firewall, rotateCA, restore, kubernetesUpgrade, talosUpgrade, failedInstaller,
+	install, reboot, rotateCA, restore, kubernetesUpgrade, talosUpgrade, failedInstaller,
 	restoreSurvivor, removal, encryption, sharedHardware, importCluster, currentContract,
 	gettingStarted, rollingReboot, replaceHolder, replaceFailed, selfManaged, previousContract,
 }

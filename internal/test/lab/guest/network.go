@@ -16,6 +16,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/siderolabs/talos/pkg/machinery/constants"
+
 	"github.com/maesh/provider-ichor/internal/test/lab/guest/delegation"
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
@@ -184,6 +186,14 @@ func (n *Network) serveControlPlane(ctx context.Context) error {
 	}
 	n.undo = append(n.undo, endpoint.Close)
 	go delegation.Relay(endpoint, func() (net.Conn, error) { return n.dialAPIServer(ctx) })
+	trustd, err := config.Listen(ctx, "tcp", HostPort(constants.TrustdPort))
+	if err != nil {
+		return err
+	}
+	n.undo = append(n.undo, trustd.Close)
+	go delegation.Relay(trustd, func() (net.Conn, error) {
+		return (&net.Dialer{}).DialContext(ctx, "tcp", netip.AddrPortFrom(n.Machines[0].Address, constants.TrustdPort).String())
+	})
 	return nil
 }
 
