@@ -62,7 +62,8 @@ func checkControlPlane(f facts.Cluster, m facts.Machine) step.Decision {
 		return step.Refuse{Refusal: refusal}
 	}
 	live, reachable := m.Live.Get()
-	if reachable && !etcd.MayHaveData(live) && !live.IsInstalling() { // The etcd version of an installing machine is unknown.
+	// The etcd version of an installing machine is unknown, and its disk may not boot.
+	if reachable && !etcd.MayHaveData(live) && !live.IsInstalling() && !m.MayRunBootMedium() {
 		return nil
 	}
 	// The control plane blocks Bootstrap. The rest only selects the message.

@@ -32,6 +32,15 @@ type Install struct {
 	Since time.Time
 	// Restarts is how often the machine has returned to an earlier phase.
 	Restarts int
+	// BootID identifies the boot in which Talos 1.14 or later was installing itself. It is empty once a later boot was observed.
+	BootID string
+}
+
+// MayRunBootMedium reports whether the machine was installing Talos 1.14 or later, and is not known to have rebooted since.
+func (m Machine) MayRunBootMedium() bool {
+	live, _ := m.Live.Get()
+	now, known := live.BootID.Get()
+	return m.Install.BootID != "" && (!known || now == m.Install.BootID)
 }
 
 // PrecedesFirstBoot reports whether the machine has not yet booted from its disk with its first configuration.

@@ -69,6 +69,10 @@ func Check(f facts.Cluster, m facts.Machine) Report {
 		phase.advice = correctionAdvice
 	}
 	switch {
+	case hasSkippedReboot(m):
+		r.Stalled = true
+		r.Text = "has ended its installation without a reboot, so its installer may have failed. Check its console, and reboot it. If it " +
+			"does not boot from its disk, erase that disk"
 	case phase.limit == 0:
 	case now.Restarts > maxRestarts:
 		r.Stalled = true

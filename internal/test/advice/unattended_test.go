@@ -12,6 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/test/fakecluster"
 )
 
 // addUnattended adds a machine with an older boot medium, whose installer runs in stage booting as in Talos 1.14. The machine may receive
@@ -109,6 +110,27 @@ var unattendedStories = []story{
 				`{apiVersion: v1alpha1, kind: RegistryMirrorConfig, name: registry.example.org, endpoints: [{url: "https://mirror.example.org"}]}`,
 			)
 		}}},
+	},
+	{
+		name: "InstallerFailsAfterPartitioning", told: readyOf("cp-1"), ends: ready("cp-1"),
+		begin: func(w *world) {
+			w.declareCluster(1)
+			w.addUnattended("cp-1", "right", pullsIf("never"))
+			w.wait(4)
+			b := w.box("cp-1")
+			b.Talos, b.Installer = talosVersion, func(*machineconfig.Config) error { return fakecluster.ErrNoBootLoader }
+			if w.wait(8); b.Member != 0 {
+				w.t.Error("etcd was bootstrapped on a disk that may not boot")
+			}
+		},
+		ways: []follow{
+			{words: "Check its console, and reboot it", do: func(w *world, _ string) { w.reboot("cp-1") }},
+			{words: "If it does not boot from its disk, erase that disk", do: func(w *world, _ string) {
+				b := w.box("cp-1")
+				b.SystemDisk, b.Installer = "", pullsIf("right")
+				w.wipe("cp-1")
+			}},
+		},
 	},
 	{
 		name: "RemovalDuringInstaller", told: removalOf("w-2"), ends: gone("w-2"),

@@ -3,6 +3,7 @@ package fakecluster
 import (
 	"bytes"
 	"context"
+	"errors"
 	"regexp"
 	"strings"
 
@@ -54,6 +55,9 @@ func (a API) DefaultBootEntry(context.Context) (entry string, err error) {
 	return entry, a.reach("DefaultBootEntry")
 }
 
+// ErrNoBootLoader is an installer error after the partitioning. Talos then reports an installation, and continues to boot.
+var ErrNoBootLoader = errors.New("cannot install the boot loader")
+
 // advanceInstaller runs the installer once, or ends the boot from the medium. Without a system disk, a reboot loses the configuration.
 func (m *Machine) advanceInstaller() {
 	switch {
@@ -63,6 +67,9 @@ func (m *Machine) advanceInstaller() {
 		if m.installError = m.Installer(m.Parsed()); m.installError == nil {
 			image := m.Parsed().InstallImage
 			m.SystemDisk, m.Next = systemDisk, image[strings.LastIndex(image, ":")+1:]
+		}
+		if errors.Is(m.installError, ErrNoBootLoader) {
+			m.SystemDisk, m.runsMedium = systemDisk, false
 		}
 	case m.SystemDisk == "":
 		m.runsMedium, m.Stage, m.Active, m.Persistent, m.Boots = false, Maintenance, nil, nil, m.Boots+1

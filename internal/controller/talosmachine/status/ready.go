@@ -31,7 +31,7 @@ func MarkReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 		member.Blocked = problem != "" && !live.Ready
 	}
 	switch report := InstallReport(mg, f); {
-	case report.Phase != "" && problem == "" && (live.Stage != stageRunning || !live.Ready):
+	case report.Phase != "" && problem == "" && (live.Stage != stageRunning || !live.Ready || m.MayRunBootMedium()):
 		MarkInstall(mg, report, unmetDetail(o))
 	case live.Stage == "booting" || live.Stage == "installing":
 		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, fmt.Sprintf("The machine is in stage %q", live.Stage)+problem)

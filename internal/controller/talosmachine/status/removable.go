@@ -53,7 +53,7 @@ func MarkRemovable(mg *v1alpha1.TalosMachine, f facts.Cluster, m facts.Machine) 
 
 // checkData skips the local PersistentVolumes until the removal is allowed or requested, because only then are they read.
 func checkData(f facts.Cluster, m facts.Machine) (r *guard.Refusal) {
-	if live, _ := m.Live.Get(); live.Mode == facts.Configured {
+	if live, _ := m.Live.Get(); live.Mode == facts.Configured && !live.IsInstalling() {
 		r = volume.CheckReset(m)
 	}
 	if r != nil || m.LocalVolumes.WasNotQueried() {
