@@ -76,11 +76,11 @@ func CorrectFirstConfig(ctx context.Context, mg *v1alpha1.TalosMachine, c Client
 }
 
 // abandonInstallation reboots a machine into maintenance mode. An attempt that is pulling its installer keeps the disk that it has
-// selected, so it could overwrite that disk after a correction.
+// selected, so it could overwrite that disk after a correction. In an orderly reboot, it would continue for five more minutes.
 func abandonInstallation(ctx context.Context, t Target, m Rebooter) error {
 	err := verifyIdentity(ctx, t, m)
 	if err == nil {
-		err = m.Reboot(ctx, talos.PowerCycle)
+		err = m.Reboot(ctx, talos.Forced)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot reboot %q to change its install disk: %w", t.Name, err)

@@ -22,18 +22,13 @@ func (a *Actor) reboot(ctx context.Context, lock Lock, d step.Act, t Target, m R
 	if err := a.checkBeforeReboot(ctx, lock, d, t, m); err != nil {
 		return err
 	}
-	if err := m.Reboot(ctx, rebootMode(d)); err != nil {
+	if err := m.Reboot(ctx, rebootModes[d.Reboot]); err != nil {
 		return fmt.Errorf("cannot reboot %q: %w", t.Name, err)
 	}
 	return nil
 }
 
-func rebootMode(d step.Act) talos.RebootMode {
-	if d.PowerCycle {
-		return talos.PowerCycle
-	}
-	return talos.Kexec
-}
+var rebootModes = map[step.RebootMode]talos.RebootMode{0: talos.Kexec, step.PowerCycle: talos.PowerCycle, step.Forced: talos.Forced}
 
 // A PowerController reboots, shuts down or rolls back a machine. *talos.Client implements it.
 type PowerController interface {

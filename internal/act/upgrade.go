@@ -208,7 +208,7 @@ func (a *Actor) upgradeTalos(ctx context.Context, j Job, d step.Act, t Target, m
 			return err
 		}
 		return a.inBackground(j.Lock, t, call, func(ctx context.Context) error {
-			return m.UpgradeTalos(ctx, j.Change.Talos.Image, rebootMode(d))
+			return m.UpgradeTalos(ctx, j.Change.Talos.Image, rebootModes[d.Reboot])
 		})
 	})
 }

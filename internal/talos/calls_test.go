@@ -312,6 +312,10 @@ func TestWrites(t *testing.T) {
 			func(ctx context.Context, c *Client) error { return c.Reboot(ctx, PowerCycle) },
 			&machineapi.RebootRequest{Mode: machineapi.RebootRequest_POWERCYCLE},
 		},
+		"ForcedReboot": {
+			func(ctx context.Context, c *Client) error { return c.Reboot(ctx, Forced) },
+			&machineapi.RebootRequest{Mode: machineapi.RebootRequest_FORCE},
+		},
 		"Shutdown": {func(ctx context.Context, c *Client) error { return c.Shutdown(ctx) }, &machineapi.ShutdownRequest{Force: true}},
 	}
 	for name, tc := range cases {

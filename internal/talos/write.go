@@ -141,15 +141,17 @@ const (
 	Kexec RebootMode = iota
 	// PowerCycle boots through the firmware and the boot loader.
 	PowerCycle
+	// Forced is like PowerCycle, but stops the services without closing pods or volumes. Only Reboot supports it.
+	Forced
 )
+
+var rebootModes = map[RebootMode]machineapi.RebootRequest_Mode{
+	Kexec: machineapi.RebootRequest_DEFAULT, PowerCycle: machineapi.RebootRequest_POWERCYCLE, Forced: machineapi.RebootRequest_FORCE,
+}
 
 // Reboot reboots the machine. Talos responds before the reboot starts, and checks neither pods nor etcd.
 func (c *Client) Reboot(ctx context.Context, mode RebootMode) error {
-	request := &machineapi.RebootRequest{}
-	if mode == PowerCycle {
-		request.Mode = machineapi.RebootRequest_POWERCYCLE
-	}
-	return write(ctx, c, "reboot the machine", 0, service.Reboot, request)
+	return write(ctx, c, "reboot the machine", 0, service.Reboot, &machineapi.RebootRequest{Mode: rebootModes[mode]})
 }
 
 // Rollback reboots the machine into the Talos image that it ran before the last upgrade. Talos responds before the reboot starts, and

@@ -340,7 +340,7 @@ func TestScenarios(t *testing.T) {
 		if act.Step == step.Try && act.FailingPods != "" {
 			detail += fmt.Sprintf("  failing pods: %s\n", act.FailingPods)
 		}
-		if act.PowerCycle && act.Step != step.Rollback {
+		if act.Reboot == step.PowerCycle && act.Step != step.Rollback {
 			detail = "  through the firmware\n"
 		}
 		return fmt.Sprintf("act %s\n  %s\n%s", act.Step, act.Message, detail)

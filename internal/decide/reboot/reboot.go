@@ -135,7 +135,9 @@ func (r Reboot) transferLeadership() step.Decision {
 
 func (r Reboot) reboot() step.Decision {
 	a, policy := r.Act(cmp.Or(r.By, step.Reboot), "Rebooting %s%s", r.Machine.Name, r.Purpose), r.Cluster.Rollout
-	a.PowerCycle = policy.AlwaysPowerCycles || (r.TestsBootLoader && !policy.NeverPowerCycles)
+	if policy.AlwaysPowerCycles || (r.TestsBootLoader && !policy.NeverPowerCycles) {
+		a.Reboot = step.PowerCycle
+	}
 	return a
 }
 

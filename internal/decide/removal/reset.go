@@ -55,8 +55,9 @@ func (r removal) reset() step.Decision {
 			"reboot, so the last reset did not wipe it", r.Machine.Name, r.resetNote), r.resetRecord())
 	}
 	if r.Live.IsInstalling() { // Talos cannot reset a machine without volumes. The reboot counts as the reset.
-		a := r.actIrreversibly(step.Reboot, "Rebooting %s into maintenance mode, because Talos is not installed on it", r.Machine.Name)
-		a.PowerCycle = true
+		a := r.actIrreversibly(step.Reboot, "Rebooting %s into maintenance mode, because Talos is not installed on it. That can "+
+			"take 20 minutes during an image pull, unless the machine is power-cycled", r.Machine.Name)
+		a.Reboot = step.Forced
 		return a
 	}
 	if r.Machine.Record.Resets > 1 {

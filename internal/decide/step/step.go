@@ -125,8 +125,8 @@ type Act struct {
 	WorkedBefore facts.Names
 	// Blockers are the pods that a Postpone step records, and FailingPods are those that a Try step records.
 	Blockers, FailingPods facts.Names
-	// PowerCycle is true if a Reboot or UpgradeTalos step passes through the firmware.
-	PowerCycle bool
+	// Reboot is the mode of a Reboot or UpgradeTalos step.
+	Reboot RebootMode
 	// Irreversible is true if this step is at or past the point of no return.
 	Irreversible bool
 	// Free is true if the step is not disruptive and therefore needs no lock.
@@ -134,6 +134,16 @@ type Act struct {
 	// Final is true for the last step of a workflow. It needs no access to the cluster, and the lock is released after it.
 	Final bool
 }
+
+// A RebootMode is the way in which a machine restarts. With zero, it may skip the firmware.
+type RebootMode int
+
+const (
+	// PowerCycle passes through the firmware.
+	PowerCycle RebootMode = 1 + iota
+	// Forced also skips the orderly shutdown. It is only for a machine without data.
+	Forced
+)
 
 // Wait is a decision to wait. Its message describes the awaited state and any action that a user can take.
 type Wait struct {

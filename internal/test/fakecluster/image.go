@@ -71,6 +71,7 @@ func (m *Machine) advanceInstaller() {
 		if errors.Is(m.installError, ErrNoBootLoader) {
 			m.SystemDisk, m.runsMedium = systemDisk, false
 		}
+	case m.SystemDisk == "" && m.RebootMode != talos.Forced: // An orderly reboot waits for volumes that do not exist.
 	case m.SystemDisk == "":
 		m.runsMedium, m.Stage, m.Active, m.Persistent, m.Boots = false, Maintenance, nil, nil, m.Boots+1
 	default:

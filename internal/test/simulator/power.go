@@ -72,7 +72,7 @@ func (s *system) stopAll(kexec bool) []phase {
 		single("umount", "unmountPodMounts", nothing),
 		single("unmountBind", "unmountSystemDiskBindMounts", nothing),
 		single("unmountSystem", "unmountEphemeralPartition", s.unmountEphemeral),
-		single("volumeFinalize", "teardownLifecycle", nothing),
+		single("volumeFinalize", "teardownLifecycle", s.closeVolumes),
 	}
 	if kexec {
 		phases = append(phases, single("kexec", "kexecPrepare", nothing))

@@ -67,3 +67,11 @@ func (s *system) publishInstall(phase runtime.UnattendedInstallPhase, cause stri
 		*r.TypedSpec() = runtime.UnattendedInstallStatusSpec{Image: installImageOf(s.activeConfig()), Phase: phase, Error: cause}
 	})
 }
+
+// closeVolumes waits until its timeout if an unattended installation has not created the volumes. The installer keeps running.
+func (s *system) closeVolumes(ctx context.Context) error {
+	if c := s.activeConfig(); c == nil || c.UnattendedInstallConfig() == nil || s.m.disks.installed() {
+		return nil
+	}
+	return sleep(ctx, s.scaled(5*time.Minute))
+}

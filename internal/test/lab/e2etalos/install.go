@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/cosi-project/runtime/pkg/safe"
 	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
@@ -52,7 +53,7 @@ var install = pair.uninstalled(scenario{name: "install", needsPreviousMinor: tru
 // wrongInstallerChecks leave a control plane node, and a worker in maintenance mode. The installer of Talos 1.14 runs in stage booting,
 // and retries within the same boot.
 func (s *suite) wrongInstallerChecks() []probe.Check {
-	version := s.artifacts.Talos
+	version, worker := s.artifacts.Talos, &v1alpha1.TalosMachine{ObjectMeta: s.objectMeta(workerName)}
 	add := func(name string, role v1alpha1.MachineRole, g *guest.Machine) func(context.Context) error {
 		m := s.newMachine(name, role, g)
 		m.Spec.ForProvider.Installer = &v1alpha1.Installer{Image: missingInstaller + version}
@@ -70,9 +71,12 @@ func (s *suite) wrongInstallerChecks() []probe.Check {
 				s.eventually(rolloutLimit, s.on(s.controlPlane(), bootedFromDisk, hasConfigFromDisk, runsTalos(version), hasVoters(1)))),
 		},
 		{
-			Name: "the removal of a worker whose installer fails returns it to maintenance mode",
+			Name: "the removal of a worker whose installer fails stops it at once, and ends after a power cycle",
 			Run: steps(s.eventually(bootLimit, s.hasNodes(controlPlaneName)), add(workerName, v1alpha1.RoleWorker, s.worker()),
-				s.eventually(bootLimit, s.on(s.worker(), pullsMissingInstaller)), s.removeWorker()),
+				s.eventually(bootLimit, s.on(s.worker(), pullsMissingInstaller)),
+				s.requestRemoval(worker), s.eventually(2*time.Minute, unreachable(s.worker())),
+				func(context.Context) error { return errors.Join(s.worker().PowerOff(), s.worker().PowerOn()) },
+				s.eventually(bootLimit, s.isGone(worker), inMaintenance(s.worker()))),
 		},
 	}
 }
