@@ -46,9 +46,32 @@ func (f finder) pollControlPlanes(ctx context.Context, cluster types.NamespacedN
 func (f finder) clusterHandler() handler.EventHandler {
 	return handler.Funcs{
 		CreateFunc: func(ctx context.Context, e event.CreateEvent, q queue) { f.enqueueCluster(ctx, e.Object, q, 0) },
-		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) { f.enqueueCluster(ctx, e.ObjectNew, q, 0) },
+		UpdateFunc: func(ctx context.Context, e event.UpdateEvent, q queue) {
+			switch {
+			case changesOnly(e, records...):
+			case changesOnly(e, append(records, v1alpha1.AnnotationSnapshot)...): // A control plane may be waiting for the snapshot.
+				ratelimit.Enqueue(q, 0, 0, requests(f.find(ctx, client.ObjectKeyFromObject(e.ObjectNew), controlPlane))...)
+			default:
+				f.enqueueCluster(ctx, e.ObjectNew, q, 0)
+			}
+		},
 		DeleteFunc: func(ctx context.Context, e event.DeleteEvent, q queue) { f.enqueueCluster(ctx, e.Object, q, 0) },
 	}
+}
+
+// records are the annotations of a TalosCluster that follow the edit or removal of one machine, and concern no other.
+var records = []string{v1alpha1.AnnotationCheckpoint, v1alpha1.AnnotationRemovedMachines, v1alpha1.AnnotationRemovedNodes}
+
+// changesOnly reports whether an update changes some of these annotations, and nothing else that describes the desired state.
+func changesOnly(e event.UpdateEvent, annotations ...string) bool {
+	before, now := maps.Clone(e.ObjectOld.GetAnnotations()), maps.Clone(e.ObjectNew.GetAnnotations())
+	isChanged := !maps.Equal(before, now)
+	for _, key := range annotations {
+		delete(before, key)
+		delete(now, key)
+	}
+	return isChanged && maps.Equal(before, now) && e.ObjectOld.GetGeneration() == e.ObjectNew.GetGeneration() &&
+		maps.Equal(e.ObjectOld.GetLabels(), e.ObjectNew.GetLabels())
 }
 
 // headStart delays workers, so that control planes can report a pending change first. A provider config change does not increase the
@@ -183,14 +206,4 @@ func lockReleased() predicate.Predicate {
 func isHeld(o client.Object) bool {
 	l, ok := o.(*coordinationv1.Lease)
 	return ok && l.Spec.HolderIdentity != nil && *l.Spec.HolderIdentity != ""
-}
-
-// isNotOnlyCheckpoint skips the new checkpoint that follows the edit of one machine, which would otherwise enqueue all of them.
-func isNotOnlyCheckpoint(e event.UpdateEvent) bool {
-	const key = v1alpha1.AnnotationCheckpoint
-	before, now := maps.Clone(e.ObjectOld.GetAnnotations()), maps.Clone(e.ObjectNew.GetAnnotations())
-	isNew := before[key] != now[key]
-	delete(before, key)
-	delete(now, key)
-	return !isNew || !maps.Equal(before, now) || e.ObjectOld.GetGeneration() != e.ObjectNew.GetGeneration()
 }

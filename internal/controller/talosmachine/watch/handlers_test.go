@@ -135,6 +135,27 @@ func TestClusterChangeEnqueuesItsMachines(t *testing.T) {
 	}
 }
 
+// TestRecordsEnqueueNoWorker checks that a removal or a snapshot does not cause a reconcile of thousands of workers.
+func TestRecordsEnqueueNoWorker(t *testing.T) {
+	var all []client.Object
+	for name, role := range map[string]v1alpha1.MachineRole{"cp-1": v1alpha1.RoleControlPlane, "w-1": v1alpha1.RoleWorker} {
+		m := &v1alpha1.TalosMachine{Namespace: namespace, Name: name}
+		m.Spec.ForProvider.Role, m.Spec.ForProvider.ClusterRef = role, &v1alpha1.ClusterReference{Name: clusterName}
+		all = append(all, m)
+	}
+	for key, want := range map[string]string{
+		v1alpha1.AnnotationCheckpoint: "", v1alpha1.AnnotationRemovedNodes: "", v1alpha1.AnnotationSnapshot: "cp-1",
+		v1alpha1.AnnotationRotation: "cp-1 w-1",
+	} {
+		was := &v1alpha1.TalosCluster{Namespace: namespace, Name: clusterName}
+		is := was.DeepCopy()
+		is.Annotations = map[string]string{v1alpha1.AnnotationRemovedMachines: "uid", key: "new"}
+		if got := strings.Join(wakes(findsAmong(t, all...).clusterHandler(), predicate.Funcs{}, was, is), " "); got != want {
+			t.Errorf("%s enqueues %q, want %q", key, got, want)
+		}
+	}
+}
+
 // TestWorkersAreEnqueuedLast: a cluster of thousands must not keep its control planes, who go first, or a machine that changes meanwhile.
 func TestWorkersAreEnqueuedLast(t *testing.T) {
 	var all []client.Object

@@ -15,7 +15,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
-	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/source"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -72,11 +71,8 @@ func (s Sources) Start(mgr manager.Manager, c clock.WithTicker, poll time.Durati
 // AddTo adds the watches to a controller.
 func (s Sources) AddTo(b *builder.Builder, c Cache) *builder.Builder {
 	return b.
-		Watches(
-			&v1alpha1.TalosCluster{},
-			s.finder.clusterHandler(),
-			builder.WithPredicates(resource.DesiredStateChanged(), predicate.Funcs{UpdateFunc: isNotOnlyCheckpoint}, ratelimit.SkipInitialList()),
-		).
+		Watches(&v1alpha1.TalosCluster{}, s.finder.clusterHandler(),
+			builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.SkipInitialList())).
 		Watches(&v1alpha1.TalosCluster{}, s.finder.clusterStateHandler()).
 		Watches(&v1alpha1.ProviderConfig{}, s.finder.configHandler(v1alpha1.ProviderConfigKind)).
 		Watches(&v1alpha1.ClusterProviderConfig{}, s.finder.configHandler(v1alpha1.ClusterProviderConfigKind)).
