@@ -135,9 +135,7 @@ func (r Reboot) transferLeadership() step.Decision {
 
 func (r Reboot) reboot() step.Decision {
 	a, policy := r.Act(cmp.Or(r.By, step.Reboot), "Rebooting %s%s", r.Machine.Name, r.Purpose), r.Cluster.Rollout
-	if policy.AlwaysPowerCycles || (r.TestsBootLoader && !policy.NeverPowerCycles) {
-		a.Reboot = step.PowerCycle
-	}
+	a.Reboot = step.PowerCycleIf(policy.AlwaysPowerCycles || (r.TestsBootLoader && !policy.NeverPowerCycles))
 	return a
 }
 

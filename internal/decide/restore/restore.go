@@ -424,9 +424,7 @@ func (r Restore) recoverEtcd(f facts.Cluster, planes []facts.Machine) step.Decis
 		return r.awaitQuorum(m)
 	case prepares && f.TakenAt.Sub(r.At) > recoverTimeout:
 		a := t.Act(step.Reboot, "%s has not started etcd after the bootstrap request. Rebooting it to repeat the request", m.Name)
-		if f.Rollout.AlwaysPowerCycles {
-			a.Reboot = step.PowerCycle
-		}
+		a.Reboot = step.PowerCycleIf(f.Rollout.AlwaysPowerCycles)
 		return a
 	}
 	return wait("%s is unpacking the snapshot. Waiting until etcd is serving", m.Name)

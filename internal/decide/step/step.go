@@ -145,6 +145,14 @@ const (
 	Forced
 )
 
+// PowerCycleIf returns PowerCycle or zero.
+func PowerCycleIf(isNeeded bool) RebootMode {
+	if isNeeded {
+		return PowerCycle
+	}
+	return 0
+}
+
 // Wait is a decision to wait. Its message describes the awaited state and any action that a user can take.
 type Wait struct {
 	Reason       reasons.Reason

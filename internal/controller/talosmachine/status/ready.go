@@ -31,7 +31,7 @@ func MarkReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 		member.Blocked = problem != "" && !live.Ready
 	}
 	switch report := InstallReport(mg, f); {
-	case report.Phase != "" && problem == "" && (live.Stage != stageRunning || !live.Ready || m.MayRunBootMedium()):
+	case report.Phase != "" && problem == "" && !hasStarted(m, live):
 		MarkInstall(mg, report, unmetDetail(o))
 	case live.Stage == "booting" || live.Stage == "installing":
 		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, fmt.Sprintf("The machine is in stage %q", live.Stage)+problem)
@@ -166,4 +166,9 @@ func addVolumeErrors(mg *v1alpha1.TalosMachine) {
 	if len(sentences) > 1 {
 		SetCondition(mg, xpv2.TypeReady, ready.Status, ready.Reason, strings.TrimPrefix(strings.Join(sentences, ". "), ". "))
 	}
+}
+
+// hasStarted reports whether a new machine is ready, and has left its boot medium.
+func hasStarted(m facts.Machine, live facts.Live) bool {
+	return live.Stage == stageRunning && live.Ready && !m.MayRunBootMedium()
 }
