@@ -15,7 +15,4 @@ type MachineInstallObservation struct {
 	// Restarts is the number of times that the machine returned to an earlier phase, for example because the installer failed.
 	// +optional
 	Restarts int `json:"restarts,omitempty"`
-	// BootID identifies the boot in which Talos 1.14 or later runs the installer. The machine is not Ready until that boot has ended.
-	// +optional
-	BootID string `json:"bootID,omitempty"`
 }

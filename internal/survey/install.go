@@ -15,7 +15,7 @@ func RecordedInstall(m *v1alpha1.TalosMachine) facts.Install {
 	if o == nil {
 		return facts.Install{}
 	}
-	return facts.Install{Phase: facts.InstallPhase(o.Phase), Since: o.Since.Time, Restarts: o.Restarts, BootID: o.BootID}
+	return facts.Install{Phase: facts.InstallPhase(o.Phase), Since: o.Since.Time, Restarts: o.Restarts}
 }
 
 // installOf returns the install progress of a machine. A new machine that was last seen in maintenance mode counts as starting: it may

@@ -141,7 +141,7 @@ func observeConfigured(ctx context.Context, id located, role facts.Role, source 
 }
 
 var installations = map[talos.Installation]facts.Installation{
-	talos.PreparingInstaller: facts.PreparingInstaller, talos.WritingDisk: facts.WritingDisk,
+	talos.PreparingInstaller: facts.PreparingInstaller, talos.WritingDisk: facts.WritingDisk, talos.InstallerFailed: facts.InstallerFailed,
 }
 
 func setStatus(live *facts.Live, s talos.Status) {

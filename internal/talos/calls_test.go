@@ -496,6 +496,7 @@ func TestStatusReportsInstallation(t *testing.T) {
 		phase          runtime.UnattendedInstallPhase
 		cause, process string
 		hasSystemDisk  bool
+		earlierWrites  uint64
 		want           Installation
 	}{
 		"Failed":           {phase: runtime.UnattendedInstallPhaseFailed, cause: "not found", want: PreparingInstaller},
@@ -504,6 +505,8 @@ func TestStatusReportsInstallation(t *testing.T) {
 		"InstallerEnded":   {phase: runtime.UnattendedInstallPhaseInstalling, hasSystemDisk: true, want: WritingDisk},
 		"WaitingForReboot": {phase: runtime.UnattendedInstallPhaseWaitingForReboot, want: WritingDisk},
 		"Installed":        {phase: runtime.UnattendedInstallPhaseInstalled, hasSystemDisk: true},
+		"NewImage":         {phase: runtime.UnattendedInstallPhaseInstalled, hasSystemDisk: true, earlierWrites: 1},
+		"AfterFailure":     {phase: runtime.UnattendedInstallPhaseInstalled, hasSystemDisk: true, earlierWrites: 2, want: InstallerFailed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m, c := running(t)
@@ -515,6 +518,11 @@ func TestStatusReportsInstallation(t *testing.T) {
 			install := runtime.NewUnattendedInstallStatus()
 			install.TypedSpec().Phase, install.TypedSpec().Error = tc.phase, tc.cause
 			m.create(t, install)
+			for range tc.earlierWrites {
+				if err := m.resources.Update(t.Context(), install); err != nil {
+					t.Fatal(err)
+				}
+			}
 			if tc.hasSystemDisk {
 				m.create(t, block.NewSystemDisk(block.NamespaceName, block.SystemDiskID))
 			}

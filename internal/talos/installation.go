@@ -18,7 +18,13 @@ const (
 	PreparingInstaller Installation = 1 + iota
 	// WritingDisk means that the installer is running or has written the disk.
 	WritingDisk
+	// InstallerFailed means that Talos has taken the partitions of a failed installer for an installation, and continues to boot.
+	InstallerFailed
 )
+
+// writesAfterFailure is the least version of a status that has passed through the phases installing, failed and installed. After a boot
+// from the disk, Talos writes it once, and again only for a new installer image.
+const writesAfterFailure = 3
 
 // readInstallation returns the state of the installation, and the error of its last attempt.
 func readInstallation(ctx context.Context, n *conn) (_ Installation, cause string, _ error) {
@@ -28,8 +34,12 @@ func readInstallation(ctx context.Context, n *conn) (_ Installation, cause strin
 	switch {
 	case ClassOf(err) == NotFound, status.Code(err) == codes.PermissionDenied: // Talos before 1.14 denies the unknown type.
 		return 0, "", nil
-	case err != nil, r.TypedSpec().Phase == runtime.UnattendedInstallPhaseInstalled:
+	case err != nil:
 		return 0, "", err
+	case r.TypedSpec().Phase == runtime.UnattendedInstallPhaseInstalled && r.Metadata().Version().Value() >= writesAfterFailure:
+		return InstallerFailed, "", nil
+	case r.TypedSpec().Phase == runtime.UnattendedInstallPhaseInstalled:
+		return 0, "", nil
 	case r.TypedSpec().Phase == runtime.UnattendedInstallPhaseWaitingForReboot:
 		return WritingDisk, "", nil
 	}

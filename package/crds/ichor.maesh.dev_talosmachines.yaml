@@ -1080,11 +1080,6 @@ spec:
                       configuration until it has joined the cluster. It is unset at
                       other times.
                     properties:
-                      bootID:
-                        description: BootID identifies the boot in which Talos 1.14
-                          or later runs the installer. The machine is not Ready until
-                          that boot has ended.
-                        type: string
                       phase:
                         description: |-
                           Phase is the current phase: Starting (the machine has its configuration, but the installer was not observed yet), Installing,

@@ -91,7 +91,8 @@ func (e *external) markConfig(mg *v1alpha1.TalosMachine, unfinished bool) {
 	if s == configure.InSync && !unfinished {
 		mg.Status.AtProvider.Config.APIServer = e.observed.drift.APIServer
 	}
-	if e.observed.Live.IsInstalling() || (v.status == corev1.ConditionTrue && status.IsBeforeFirstBoot(mg)) {
+	live := e.observed.Live
+	if live.IsInstalling() || (status.IsBeforeFirstBoot(mg) && (v.status == corev1.ConditionTrue || runsInstaller(live))) {
 		status.MarkNotInstalled(mg)
 		return
 	}

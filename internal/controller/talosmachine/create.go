@@ -22,7 +22,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/identify"
-	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/survey/drift"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
@@ -105,7 +104,7 @@ func (e *external) correctInstall(ctx context.Context, mg *v1alpha1.TalosMachine
 	if err := act.CorrectFirstConfig(ctx, mg, e.clients, in); err != nil {
 		return err
 	}
-	status.RecordInstall(mg, facts.Install{Phase: facts.Installing, Since: e.marker.clock.Now(), BootID: survey.RecordedInstall(mg).BootID})
+	status.RecordInstall(mg, facts.Install{Phase: facts.Installing, Since: e.marker.clock.Now()})
 	e.requeueSoon(mg)
 	return nil
 }

@@ -20,6 +20,9 @@ import (
 // bootErrors are the error classes of a machine that is restarting its API or booting.
 var bootErrors = []talos.Class{talos.Unreachable, talos.Timeout, talos.NotReady, talos.NotFound}
 
+// runsInstaller includes the stage in which Talos before 1.14 installs itself.
+func runsInstaller(l facts.Live) bool { return l.IsInstalling() || l.Stage == "installing" }
+
 // startInstall records that the machine has received its first configuration.
 func (e *external) startInstall(mg *v1alpha1.TalosMachine) {
 	status.RecordInstall(mg, install.Start(survey.RecordedInstall(mg), e.marker.clock.Now()))

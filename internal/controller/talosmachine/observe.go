@@ -341,7 +341,7 @@ func (o *observation) nextChange() action {
 	switch state := configure.Verdict(o.drift.Config); {
 	case o.Live.Installation == facts.PreparingInstaller && state == configure.Drifted:
 		return actionCorrectInstall
-	case o.Live.IsInstalling() && !o.locked: // Other changes follow the reboot. The lock of a reinstall must be renewed until then.
+	case runsInstaller(o.Live) && !o.locked: // Other changes follow the reboot. The lock of a reinstall must be renewed until then.
 		return noAction
 	case o.drift.Images != nil && !o.drift.Config.PrecedesPull():
 		return actionPullImages

@@ -63,7 +63,7 @@ func checkControlPlane(f facts.Cluster, m facts.Machine) step.Decision {
 	}
 	live, reachable := m.Live.Get()
 	// The etcd version of an installing machine is unknown, and its disk may not boot.
-	if reachable && !etcd.MayHaveData(live) && !live.IsInstalling() && !m.MayRunBootMedium() {
+	if reachable && !etcd.MayHaveData(live) && !live.IsInstalling() && !m.HasFailedInstaller() {
 		return nil
 	}
 	// The control plane blocks Bootstrap. The rest only selects the message.

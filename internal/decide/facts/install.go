@@ -32,15 +32,6 @@ type Install struct {
 	Since time.Time
 	// Restarts is how often the machine has returned to an earlier phase.
 	Restarts int
-	// BootID identifies the boot in which Talos 1.14 or later was installing itself. It is empty once a later boot was observed.
-	BootID string
-}
-
-// MayRunBootMedium reports whether the machine was installing Talos 1.14 or later, and is not known to have rebooted since.
-func (m Machine) MayRunBootMedium() bool {
-	live, _ := m.Live.Get()
-	now, known := live.BootID.Get()
-	return m.Install.BootID != "" && (!known || now == m.Install.BootID)
 }
 
 // PrecedesFirstBoot reports whether the machine has not yet booted from its disk with its first configuration.
@@ -56,7 +47,18 @@ const (
 	PreparingInstaller Installation = 1 + iota
 	// WritingDisk means that the installer is running or has finished.
 	WritingDisk
+	// InstallerFailed means that the machine continues from its boot medium, with a disk that may not boot. It can join the cluster.
+	InstallerFailed
 )
 
-// IsInstalling reports whether a configured machine still runs its boot medium. It then has no etcd member and no pods.
-func (l Live) IsInstalling() bool { return l.Installation != 0 }
+// IsInstalling reports whether the boot of a configured machine waits for its installer. It then has no etcd member and no pods.
+func (l Live) IsInstalling() bool {
+	return l.Installation == PreparingInstaller || l.Installation == WritingDisk
+}
+
+// HasFailedInstaller reports whether a new machine runs its boot medium after a failed installer. On an established member, repeated
+// changes of the installer image cause the same report.
+func (m Machine) HasFailedInstaller() bool {
+	live, _ := m.Live.Get()
+	return live.Installation == InstallerFailed && (m.Install.Phase != "" || m.Joined == "")
+}

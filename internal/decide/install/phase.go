@@ -30,7 +30,6 @@ func Start(before facts.Install, now time.Time) facts.Install {
 // Advance returns the progress of a machine from its recorded progress and its observed state.
 func Advance(f facts.Cluster, m facts.Machine) facts.Install {
 	before, phase := m.Install, phaseOf(f, m)
-	before.BootID = installerBoot(m)
 	switch {
 	case phase == "":
 		return facts.Install{}
@@ -40,36 +39,17 @@ func Advance(f facts.Cluster, m facts.Machine) facts.Install {
 		// Each phase change resets the time, so only the count reveals a machine that reboots in a loop.
 		before.Restarts++
 	}
-	return facts.Install{Phase: phase, Since: f.TakenAt, Restarts: before.Restarts, BootID: before.BootID}
-}
-
-// installerBoot returns the ID of the boot that runs the installer, until a later boot is observed.
-func installerBoot(m facts.Machine) string {
-	live, _ := m.Live.Get()
-	if id, known := live.BootID.Get(); known && live.IsInstalling() {
-		return id
-	}
-	if m.MayRunBootMedium() {
-		return m.Install.BootID
-	}
-	return ""
-}
-
-// hasSkippedReboot reports whether Talos has ended its installation and continues the same boot. It does that after an installer has
-// failed, if the partitions already exist.
-func hasSkippedReboot(m facts.Machine) bool {
-	live, _ := m.Live.Get()
-	return m.MayRunBootMedium() && live.BootID.IsKnown() && !live.IsInstalling() && (live.Stage == stageBooting || live.Stage == stageRunning)
+	return facts.Install{Phase: phase, Since: f.TakenAt, Restarts: before.Restarts}
 }
 
 func phaseOf(f facts.Cluster, m facts.Machine) facts.InstallPhase {
 	before := m.Install.Phase
 	live, reachable := m.Live.Get()
 	switch {
-	case live.IsInstalling() && live.Stage == stageBooting, hasSkippedReboot(m),
+	case live.IsInstalling() && live.Stage == stageBooting, m.HasFailedInstaller(),
 		live.Stage == stageInstalling && (before != "" || m.Joined == ""): // A staged upgrade of a member has the same stage.
 		return facts.Installing
-	case before == "" || live.Mode == facts.Maintenance, m.MayRunBootMedium() && live.Stage == stageRunning:
+	case before == "" || live.Mode == facts.Maintenance:
 		return before
 	case live.Stage == stageRunning && hasJoined(f, m, live):
 		return ""

@@ -26,6 +26,8 @@ const (
 	serviceAdvice = "Check talosctl services and talosctl dmesg for that machine, and correct the cause"
 )
 
+const failedInstaller = "runs from its boot medium, because its installer has failed after the partitioning. "
+
 // phases holds the description of each phase, its time limit (zero for none), and the advice after that limit.
 var phases = map[facts.InstallPhase]struct {
 	activity string
@@ -69,10 +71,10 @@ func Check(f facts.Cluster, m facts.Machine) Report {
 		phase.advice = correctionAdvice
 	}
 	switch {
-	case hasSkippedReboot(m):
-		r.Stalled = true
-		r.Text = "has ended its installation without a reboot, so its installer may have failed. Check its console, and reboot it. If it " +
-			"does not boot from its disk, erase that disk"
+	case m.HasFailedInstaller() && etcd.Running(m) != 0:
+		r.Stalled, r.Text = true, failedInstaller+"It is already an etcd member, so remove it, and erase its disk before you add it again"
+	case m.HasFailedInstaller():
+		r.Stalled, r.Text = true, failedInstaller+"Check its console, and reboot it. If it does not boot from its disk, erase that disk"
 	case phase.limit == 0:
 	case now.Restarts > maxRestarts:
 		r.Stalled = true

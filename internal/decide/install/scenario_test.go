@@ -36,8 +36,5 @@ func describe(f facts.Cluster, m facts.Machine) string {
 	if r.IsNormal() {
 		state = "normal"
 	}
-	if progress.BootID != "" {
-		state += " in " + progress.BootID
-	}
 	return fmt.Sprintf("%s for %s, %d restarts, %s: %s", progress.Phase, f.TakenAt.Sub(progress.Since), progress.Restarts, state, r.Text)
 }

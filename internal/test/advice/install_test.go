@@ -339,3 +339,16 @@ var installStories = []story{
 		}},
 	},
 }
+
+// TestOlderMediumIsNoUpgrade checks that the version of a boot medium causes no upgrade while the installer runs.
+func TestOlderMediumIsNoUpgrade(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	w.grown(1, "cp-1")
+	w.add("w-1")
+	w.box("w-1").Talos = "v1.13.8"
+	w.holdInInstaller("w-1")
+	if c := w.machine("w-1").GetCondition(v1alpha1.TypeConfigApplied); c.Reason != reasons.NotApplied {
+		t.Errorf("ConfigApplied has the reason %s: %s", c.Reason, c.Message)
+	}
+}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/resources/block"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
@@ -26,6 +27,12 @@ func (w *world) addUnattended(name, image string, installer func(*machineconfig.
 		}
 	}
 	w.declare(b, withInstaller(image))
+}
+
+// addHalfInstalled adds a machine whose installer fails after the partitioning.
+func (w *world) addHalfInstalled(name string) {
+	w.addUnattended(name, "right", func(*machineconfig.Config) error { return fakecluster.ErrNoBootLoader })
+	w.box(name).Talos = talosVersion
 }
 
 func withInstaller(repository string) func(*v1alpha1.TalosMachine) {
@@ -58,6 +65,16 @@ func isInstalledOnce(name string) func(*world) bool {
 	}
 }
 
+// removeWithVolume removes a worker whose reset lists a volume that Talos has not created yet.
+func removeWithVolume(w *world, _ string) {
+	w.editMachine("w-2", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Reset.Wipe = []string{"u-data"} })
+	w.annotate("w-2", v1alpha1.AnnotationAllowDelete, "true")
+	w.await("w-2 is removable", func(w *world) bool {
+		return w.machine("w-2").GetCondition(v1alpha1.TypeRemovable).Reason == reasons.Removable
+	})
+	w.remove("w-2")
+}
+
 const correctInstaller = "Correct its installer, its install disk or its registry settings in the spec"
 
 // unattendedStories follow the messages for an installer that Talos retries without a reboot.
@@ -88,7 +105,7 @@ var unattendedStories = []story{
 					m.Spec.ForProvider.Install.Disk = "/dev/sdb"
 				})
 			}},
-			{words: "or check its console", do: func(w *world, _ string) { w.remove("w-2") }, ends: func(w *world) bool {
+			{words: "or check its console", do: removeWithVolume, ends: func(w *world) bool {
 				return gone("w-2")(w) && w.box("w-2").Stage == maintenance
 			}},
 		},
@@ -115,11 +132,8 @@ var unattendedStories = []story{
 		name: "InstallerFailsAfterPartitioning", told: readyOf("cp-1"), ends: ready("cp-1"),
 		begin: func(w *world) {
 			w.declareCluster(1)
-			w.addUnattended("cp-1", "right", pullsIf("never"))
-			w.wait(4)
-			b := w.box("cp-1")
-			b.Talos, b.Installer = talosVersion, func(*machineconfig.Config) error { return fakecluster.ErrNoBootLoader }
-			if w.wait(8); b.Member != 0 {
+			w.addHalfInstalled("cp-1")
+			if w.wait(8); w.box("cp-1").Member != 0 {
 				w.t.Error("etcd was bootstrapped on a disk that may not boot")
 			}
 		},
@@ -131,6 +145,16 @@ var unattendedStories = []story{
 				w.wipe("cp-1")
 			}},
 		},
+	},
+	{
+		name: "MemberJoinsFromBootMedium", told: readyOf("cp-4"), ends: gone("cp-4"),
+		begin: func(w *world) {
+			w.grown(3, "cp-1", "cp-2", "cp-3")
+			w.addHalfInstalled("cp-4")
+			w.await("it has joined etcd", func(w *world) bool { return w.box("cp-4").Member != 0 })
+			w.wait(4)
+		},
+		ways: []follow{{words: "so remove it, and erase its disk before you add it again", do: func(w *world, _ string) { w.remove("cp-4") }}},
 	},
 	{
 		name: "RemovalDuringInstaller", told: removalOf("w-2"), ends: gone("w-2"),

@@ -69,7 +69,7 @@ func (m *Machine) advanceInstaller() {
 			m.SystemDisk, m.Next = systemDisk, image[strings.LastIndex(image, ":")+1:]
 		}
 		if errors.Is(m.installError, ErrNoBootLoader) {
-			m.SystemDisk, m.runsMedium = systemDisk, false
+			m.SystemDisk, m.runsMedium, m.failedBoot = systemDisk, false, m.bootID()
 		}
 	case m.SystemDisk == "" && m.RebootMode != talos.Forced: // An orderly reboot waits for volumes that do not exist.
 	case m.SystemDisk == "":

@@ -65,6 +65,7 @@ type Machine struct {
 	Installer    func(*machineconfig.Config) error
 	runsMedium   bool // whether the machine is configured, and has not rebooted since Installer started
 	installError error
+	failedBoot   string // the boot that has continued after ErrNoBootLoader
 
 	// Faults of the Talos API.
 	Unreachable    bool

@@ -15,6 +15,8 @@ var nodes = corev1.SchemeGroupVersion.WithResource("nodes")
 func (m *Machine) status() talos.Status {
 	s := talos.Status{Stage: m.Stage}
 	switch {
+	case m.failedBoot == m.bootID():
+		s.Installation = talos.InstallerFailed
 	case m.runsMedium && m.SystemDisk != "":
 		s.Installation = talos.WritingDisk
 	case m.runsMedium && m.installError != nil:

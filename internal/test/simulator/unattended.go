@@ -19,7 +19,7 @@ func (s *system) startUnattendedInstall() func(context.Context) error {
 		return nothing
 	}
 	continues := make(chan struct{})
-	s.publishInstall(runtime.UnattendedInstallPhasePending, "")
+	s.publishInstall(runtime.UnattendedInstallPhaseInstalling, "")
 	s.workers.Go(func() {
 		if s.installUntilDone() != nil {
 			return

@@ -20,7 +20,6 @@ func RecordInstall(mg *v1alpha1.TalosMachine, progress facts.Install) {
 	if progress.Phase != "" {
 		mg.Status.AtProvider.Install = &v1alpha1.MachineInstallObservation{
 			Phase: string(progress.Phase), Since: metav1.NewTime(progress.Since.Truncate(time.Second)), Restarts: progress.Restarts,
-			BootID: progress.BootID,
 		}
 	}
 }

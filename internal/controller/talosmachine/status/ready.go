@@ -170,5 +170,5 @@ func addVolumeErrors(mg *v1alpha1.TalosMachine) {
 
 // hasStarted reports whether a new machine is ready, and has left its boot medium.
 func hasStarted(m facts.Machine, live facts.Live) bool {
-	return live.Stage == stageRunning && live.Ready && !m.MayRunBootMedium()
+	return live.Stage == stageRunning && live.Ready && !m.HasFailedInstaller()
 }
