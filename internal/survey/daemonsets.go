@@ -114,7 +114,8 @@ func (r DaemonSetReader) stateOf(
 		}
 		if p.DeletionTimestamp == nil {
 			state.Problem, shouldRun = r.podProblem(p, booted), true
-			state.Pod, state.IsBackedOff = p.Namespace+"/"+p.Name, hasContainer(p, isBackedOff)
+			state.Pod = p.Namespace + "/" + p.Name
+			state.IsBackedOff = hasContainer(p, isBackedOff) && d.Spec.UpdateStrategy.Type != appsv1.OnDeleteDaemonSetStrategyType
 		}
 		state.IsStarting = state.Problem != "" && (state.IsStarting || r.isStarting(p, n, booted))
 	}

@@ -58,8 +58,12 @@ func TestStartingDaemonSets(t *testing.T) {
 				p.DeletionTimestamp = new(ago(0))
 			}
 			got, _ := DaemonSetReader{Settle: 30 * time.Second, Now: now}.stateOf(d, n, []corev1.Pod{p}, age[tc.isRebooted].Time)
-			if got.IsStarting != tc.want {
+			if got.IsStarting != tc.want || got.IsBackedOff != (name == "Crashing") {
 				t.Errorf("got %+v, want IsStarting %t", got, tc.want)
+			}
+			d.Spec.UpdateStrategy.Type = appsv1.OnDeleteDaemonSetStrategyType
+			if got, _ = (DaemonSetReader{Now: now}).stateOf(d, n, []corev1.Pod{p}, now); got.IsBackedOff {
+				t.Error("a pod may be restarted although its deletion would update it")
 			}
 		})
 	}

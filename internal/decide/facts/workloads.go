@@ -26,7 +26,8 @@ type DaemonSet struct {
 	Name, Problem string
 	// IsStarting is true if it is too early to tell whether a pod with a Problem works. That state ends within minutes.
 	IsStarting bool
-	// Pod is its pod as namespace/name, or empty. IsBackedOff is true if the kubelet delays the next attempt to start that pod.
+	// Pod is its pod as namespace/name, or empty. IsBackedOff is true if the kubelet delays the next attempt to start that pod, and
+	// its deletion would not update it.
 	Pod         string
 	IsBackedOff bool
 }
