@@ -58,8 +58,8 @@ func (s *suite) adoptionChecks(writeFiles func(dir string) error, export func(co
 		{
 			Name: "the cluster is bootstrapped without the provider, and its Nodes are Ready",
 			Run: s.eventually(bootLimit,
-				s.on(s.controlPlane(), awaitsBootstrap), s.on(s.controlPlane(), bootstrap), s.on(s.controlPlane(), hasVoters(1), s.saveKubeconfig),
-				s.hasNodesOfGuests, s.onAll(isReady)),
+				s.on(s.controlPlane(), hasEtcdState("Preparing")), s.on(s.controlPlane(), bootstrap),
+				s.on(s.controlPlane(), hasVoters(1), s.saveKubeconfig), s.hasNodesOfGuests, s.onAll(isReady)),
 		},
 		{
 			Name: "the manifests of the cluster are generated",
@@ -103,14 +103,6 @@ func (s *suite) applyFiles(ctx context.Context) error {
 		name = workerFile
 	}
 	return nil
-}
-
-func awaitsBootstrap(ctx context.Context, c *talosclient.Client) error {
-	services, err := c.ServiceInfo(ctx, "etcd")
-	if err != nil || len(services) == 0 {
-		return errors.Join(errors.New("cannot read the etcd service"), err)
-	}
-	return expect("the state of the etcd service", services[0].Service.GetState(), "Preparing")
 }
 
 // bootstrap can be repeated, because it accepts an etcd member that an earlier call created.

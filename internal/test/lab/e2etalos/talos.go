@@ -154,8 +154,21 @@ func hasFile(path, want string) machineCheck {
 	}
 }
 
+func hasEtcdState(want string) machineCheck {
+	return func(ctx context.Context, c *talosclient.Client) error {
+		services, err := c.ServiceInfo(ctx, "etcd")
+		if err != nil || len(services) == 0 {
+			return errors.Join(errors.New("cannot read the etcd service"), err)
+		}
+		return expect("the state of the etcd service", services[0].Service.GetState(), want)
+	}
+}
+
 func hasVoters(want int) machineCheck {
 	return func(ctx context.Context, c *talosclient.Client) error {
+		if err := hasEtcdState("Running")(ctx, c); err != nil { // The list would block until the timeout of the query.
+			return err
+		}
 		reply, err := c.EtcdMemberList(ctx, &machineapi.EtcdMemberListRequest{})
 		if err != nil {
 			return err
