@@ -91,8 +91,7 @@ func (e *external) markConfig(mg *v1alpha1.TalosMachine, unfinished bool) {
 	if s == configure.InSync && !unfinished {
 		mg.Status.AtProvider.Config.APIServer = e.observed.drift.APIServer
 	}
-	live := e.observed.Live
-	if live.IsInstalling() || (status.IsBeforeFirstBoot(mg) && (v.status == corev1.ConditionTrue || runsInstaller(live))) {
+	if awaitsFirstBoot(mg, e.observed.Live, v) {
 		status.MarkNotInstalled(mg)
 		return
 	}

@@ -23,6 +23,11 @@ var bootErrors = []talos.Class{talos.Unreachable, talos.Timeout, talos.NotReady,
 // runsInstaller includes the stage in which Talos before 1.14 installs itself.
 func runsInstaller(l facts.Live) bool { return l.IsInstalling() || l.Stage == "installing" }
 
+// awaitsFirstBoot reports whether the comparison of a new machine describes only its boot medium.
+func awaitsFirstBoot(mg *v1alpha1.TalosMachine, l facts.Live, v configStatus) bool {
+	return l.IsInstalling() || (status.IsBeforeFirstBoot(mg) && (v.status == corev1.ConditionTrue || runsInstaller(l)))
+}
+
 // startInstall records that the machine has received its first configuration.
 func (e *external) startInstall(mg *v1alpha1.TalosMachine) {
 	status.RecordInstall(mg, install.Start(survey.RecordedInstall(mg), e.marker.clock.Now()))
