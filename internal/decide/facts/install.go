@@ -56,9 +56,9 @@ func (l Live) IsInstalling() bool {
 	return l.Installation == PreparingInstaller || l.Installation == WritingDisk
 }
 
-// HasFailedInstaller reports whether a new machine runs its boot medium after a failed installer. On an established member, repeated
-// changes of the installer image cause the same report.
+// HasFailedInstaller reports whether a new machine runs its boot medium after a failed installer. On an established or adopted
+// machine, repeated changes of the installer image cause the same report.
 func (m Machine) HasFailedInstaller() bool {
 	live, _ := m.Live.Get()
-	return live.Installation == InstallerFailed && (m.Install.Phase != "" || m.Joined == "")
+	return live.Installation == InstallerFailed && m.Install.Phase != ""
 }
