@@ -60,11 +60,10 @@ func Parts() []Part {
 		{Name: "talosctl", Packages: []string{"./internal/test/simulator"}, Tests: []string{"TestTalosctl"}, Paths: environment},
 		{Name: "arch", Packages: []string{"./internal/test/arch"}, Tests: []string{"TestEachCheckDetectsViolations"}, Paths: environment},
 		{Name: "sign", Packages: []string{"./hack/release"}, Tests: []string{"TestSign"}, Paths: append([]string{"Makefile"}, environment...)},
-		long(talos("install")), talos("reboot"), long(talos("rotate-ca")), talos("restore"),
-		long(talos("kubernetes-upgrade")), long(talos("talos-upgrade")), long(talos("failed-installer")), long(talos("restore-survivor")),
-		talos("removal"), talos("shared-hardware"), talos("import"), long(withRecipes(talos("encryption"))), long(talos("contract")),
-		long(talos("getting-started")), long(talos("rolling-reboot")),
-		withRecipes(long(talos("replace-holder"))), withRecipes(long(talos("replace-failed"))), long(withRelease(talos("self-managed"))),
+		long(talos("install")), talos("reboot"), long(talos("rotate-ca")), talos("restore"), talos("removal"), long(talos("patch-upgrades")),
+		long(talos("talos-upgrade")), talos("import"), long(withRecipes(talos("encryption"))), long(talos("contract")),
+		long(talos("getting-started")), long(talos("rolling-reboot")), withRecipes(long(talos("restore-survivor"))),
+		withRecipes(long(talos("replace-failed"))), long(withRelease(talos("self-managed"))),
 	}
 }
 

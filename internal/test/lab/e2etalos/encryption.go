@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -44,12 +45,25 @@ provisioning: {diskSelector: {match: system_disk}, minSize: 512MiB, maxSize: 512
 encryption: {provider: luks2, keys: [{slot: 0, nodeID: {}, lockToState: true}]}
 `
 
-// encryption verifies key changes and user volumes on an encrypted worker. Talos rejects a nodeID key for the default UUIDs of the lab.
+// encryption verifies key changes and user volumes on an encrypted worker, which shares its UUID with the control plane node.
 var encryption = scenario{
-	name: "encryption", profile: withoutPods, guests: []guest.Spec{{}, {UUID: "7b1e5c92-3fa4-4d68-9c07-e2a6d1f3b845"}},
+	name: "encryption", profile: withoutPods, guests: sharedHardware,
 	checks: func(s *suite) []probe.Check {
-		return s.fromMaintenanceMode(append(s.keyChecks(), s.volumeChecks()...))
+		return s.fromMaintenanceMode(slices.Concat([]probe.Check{s.encryptedInstallation()}, s.sharedHardwareChecks(), s.keyChecks(),
+			s.volumeChecks()))
 	},
+}
+
+func (s *suite) encryptedInstallation() probe.Check {
+	return probe.Check{
+		Name: "the worker is installed with the encryption recipe of the manual, and a pod writes to its user volume",
+		Run: steps(
+			s.createSharedHardwareCluster, s.setKeys(recipeKey, recipeKey), s.addSharedHardware,
+			s.eventually(rolloutLimit, s.onAll(bootedFromDisk)), s.healthy(),
+			s.eventually(queryTimeout, s.hasSlots("STATE", "0"), s.hasSlots("EPHEMERAL", "0"), s.hasSlots("u-data", "0")),
+			s.eventually(bootLimit, s.createFileWriter, s.on(s.worker(), hasFile(keptFile, keptContent)), s.deleteFileWriter),
+		),
+	}
 }
 
 func (s *suite) keyChecks() []probe.Check {
@@ -57,15 +71,6 @@ func (s *suite) keyChecks() []probe.Check {
 	powerCut := steps(s.afterPowerCutOf([]*guest.Machine{worker}, s.on(worker, isReady, hasFile(keptFile, keptContent))), s.healthy())
 	rotated := []condition{s.hasSlots("STATE", "1"), s.hasSlots("EPHEMERAL", "1"), s.hasSlots("u-data", "1")}
 	return []probe.Check{
-		{
-			Name: "the worker is installed with the encryption recipe of the manual, and a pod writes to its user volume",
-			Run: steps(
-				func(ctx context.Context) error { return s.create(ctx, s.newCluster()) }, s.setKeys(recipeKey, recipeKey), s.createCluster,
-				s.eventually(rolloutLimit, s.onAll(bootedFromDisk)), s.healthy(),
-				s.eventually(queryTimeout, s.hasSlots("STATE", "0"), s.hasSlots("EPHEMERAL", "0"), s.hasSlots("u-data", "0")),
-				s.eventually(bootLimit, s.createFileWriter, s.on(worker, hasFile(keptFile, keptContent)), s.deleteFileWriter),
-			),
-		},
 		{
 			Name: "Talos enrolls a new key of STATE one boot later than for other volumes, and the rollout includes that boot",
 			Run: steps(
@@ -110,13 +115,13 @@ func (s *suite) volumeChecks() []probe.Check {
 			Run: steps(
 				s.eventually(bootLimit, s.reports(workerName, v1alpha1.TypeRemovable, reasons.VolumeNotListed, "u-locked")),
 				wipe("u-lokced"), s.eventually(bootLimit, s.reports(workerName, v1alpha1.TypeRemovable, reasons.VolumeNotFound, "u-lokced")),
-				wipe("u-locked"), s.removeWorker(),
+				wipe("u-locked"), s.removeOnlyWorker(),
 			),
 		},
 		{
 			Name: "the file on the user volume is readable after a reinstall",
 			Run: steps(
-				s.createCluster,
+				s.addSharedHardware,
 				s.eventually(rolloutLimit, s.on(worker, isReady, hasFile(keptFile, keptContent))),
 				s.healthy(),
 				s.eventually(

@@ -12,34 +12,23 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
-	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
 )
 
 // doubleWait doubles the wait interval, as the manual advises for slow machines. Under emulation, the start of a new API server can outlast
 // the default try mode.
 const doubleWait = "PROVIDER_ICHOR_WAIT=30s"
 
-// kubernetesUpgrade verifies that a Kubernetes patch upgrade is permanent.
-var kubernetesUpgrade = pair.booted(
-	scenario{name: "kubernetes-upgrade", providerEnv: []string{doubleWait}, checks: func(s *suite) []probe.Check {
-		const version = talosimage.NextKubernetes
-		return []probe.Check{
-			{
-				Name: "the API server and both kubelets run Kubernetes " + version + " after the upgrade",
-				Run: steps(
-					s.edit(func(p *v1alpha1.TalosClusterParameters) { p.Versions.Kubernetes = version }),
-					s.eventually(2*rolloutLimit, s.settled),
-					s.eventually(queryTimeout, s.runsKubernetes(version)),
-				),
-			},
-			{
-				Name: "both machines select the new kubelet after a power cut, while the provider is stopped",
-				Run:  s.afterPowerCut(s.onAll(hasKubeletImage(version), isReady)),
-			},
-			{Name: "the cluster is healthy with the new version", Run: steps(s.healthy(), s.eventually(queryTimeout, s.runsKubernetes(version)))},
-		}
-	}},
-)
+// kubernetesUpgrade returns the check of a Kubernetes patch upgrade.
+func (s *suite) kubernetesUpgrade(version string) probe.Check {
+	return probe.Check{
+		Name: "the API server and both kubelets run Kubernetes " + version + " after the upgrade",
+		Run: steps(
+			s.edit(func(p *v1alpha1.TalosClusterParameters) { p.Versions.Kubernetes = version }),
+			s.eventually(2*rolloutLimit, s.settled),
+			s.eventually(queryTimeout, s.runsKubernetes(version)),
+		),
+	}
+}
 
 // runsKubernetes is met when the API server and all kubelets report a version.
 func (s *suite) runsKubernetes(want string) condition {

@@ -14,8 +14,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-const secondControlPlaneName = "cp-2"
-
 // removal verifies that a local volume survives a reboot and blocks a removal until the consent. A teardown follows.
 var removal = pair.booted(scenario{name: "removal", checks: func(s *suite) []probe.Check {
 	const content = "written before the reboot"
@@ -81,16 +79,6 @@ func (s *suite) removeWorker() func(context.Context) error {
 	return steps(
 		s.remove(&v1alpha1.TalosMachine{ObjectMeta: s.objectMeta(workerName)}),
 		s.eventually(bootLimit, inMaintenance(s.worker()), s.hasNodes(controlPlaneName)),
-	)
-}
-
-// addControlPlane returns a step that adds the former worker as a control plane node.
-func (s *suite) addControlPlane() func(context.Context) error {
-	return steps(
-		func(ctx context.Context) error {
-			return s.kube.Create(ctx, s.newMachine(secondControlPlaneName, v1alpha1.RoleControlPlane, s.worker()))
-		},
-		s.eventually(rolloutLimit, s.onAll(hasVoters(2), isReady), s.hasNodes(controlPlaneName, secondControlPlaneName), s.settled),
 	)
 }
 

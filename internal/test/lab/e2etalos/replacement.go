@@ -16,31 +16,20 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// replaceHolder verifies the replacement of the healthy control plane node that holds the virtual IP. It uses only two machines, so that
-// the measured outage includes etcd, and no machine waits for a CPU.
-var replaceHolder = scenario{
-	name: "replace-holder", profile: withoutPods, guests: []guest.Spec{{}, {StaticAddress: true}}, checks: (*suite).replaceHolderChecks,
-}
-
+// replaceHolderChecks verify the removal of the healthy control plane node that holds the virtual IP.
 func (s *suite) replaceHolderChecks() []probe.Check {
-	s.guests = s.guests[:1]
 	var polls outageMeter
 	var holder *guest.Machine
 	removeHolder := func(ctx context.Context) error {
 		return steps(s.remove(s.member(holder)), s.eventually(bootLimit, inMaintenance(holder)))(ctx)
 	}
-	return append(s.creationChecks(),
-		probe.Check{
-			Name: "a second machine joins with the static address recipe of the manual, and becomes a voter",
-			Run: steps(s.addSpare, s.eventually(rolloutLimit, s.on(s.spare(), lacksDHCPAddress(s.spare()), isReady, hasVoters(2))),
-				s.healthyControlPlanes()),
-		},
-		probe.Check{
+	return []probe.Check{
+		{
 			Name: "the holder of the virtual IP leaves etcd and returns to maintenance mode",
 			Run:  steps(s.pollEndpoint(&polls), s.chooseHolder(&holder), removeHolder, s.healthyControlPlanes()),
 		},
-		probe.Check{Name: "the Kubernetes API was unavailable for at most 10 seconds", Run: polls.stop(s.out, movedEndpointLimit)},
-	)
+		{Name: "the Kubernetes API was unavailable for at most 10 seconds", Run: polls.stop(s.out, movedEndpointLimit)},
+	}
 }
 
 // replaceFailed verifies the replacement of a control plane node that loses power while it holds the virtual IP.
@@ -56,7 +45,7 @@ var replaceFailed = trio.booted(scenario{name: "replace-failed", checks: func(s 
 				v1alpha1.AnnotationAllowDelete, v1alpha1.UnreachableRemoveMember),
 			s.kube.Delete(ctx, s.member(failed)))
 	}
-	replace := steps(s.addSpare, s.eventually(bootLimit, requestRemoval),
+	replace := steps(s.bootSpare, s.approveSpare, s.eventually(bootLimit, requestRemoval),
 		s.throttled(s.eventually(rolloutLimit, s.onAll(isReady, hasVoters(controlPlanes)))))
 	acceptDisk := func(ctx context.Context) error {
 		return patch(ctx, `{"metadata":{"annotations":{%q:%q}}}`, v1alpha1.AnnotationAcceptUnwipedDisk, failed.UUID)
@@ -94,14 +83,23 @@ func (s *suite) member(g *guest.Machine) *v1alpha1.TalosMachine {
 func (s *suite) chooseHolder(holder **guest.Machine) func(context.Context) error {
 	return s.eventually(queryTimeout, func(ctx context.Context) (err error) {
 		if *holder, err = s.holderOfVirtualIP(ctx); err == nil {
-			s.guests = slices.DeleteFunc(slices.Clone(s.guests), func(g *guest.Machine) bool { return g == *holder })
+			s.exclude(*holder)
 		}
 		return err
 	})
 }
 
-// addSpare boots the spare machine and approves it as a control plane node.
-func (s *suite) addSpare(ctx context.Context) error {
+// exclude no longer counts a guest among the guests under test.
+func (s *suite) exclude(excluded *guest.Machine) {
+	s.guests = slices.DeleteFunc(slices.Clone(s.guests), func(g *guest.Machine) bool { return g == excluded })
+}
+
+func (s *suite) bootSpare(ctx context.Context) error {
+	return errors.Join(s.spare().PowerOn(), s.await(ctx, bootLimit, inMaintenance(s.spare())))
+}
+
+// approveSpare adds the spare machine as a control plane node, and as a guest under test.
+func (s *suite) approveSpare(ctx context.Context) error {
 	g := s.spare()
 	recipe, err := s.readRecipe("Virtual IP with static addresses")
 	if err != nil {
@@ -115,8 +113,5 @@ func (s *suite) addSpare(ctx context.Context) error {
 		p.ConfigPatches[i].Inline = strings.ReplaceAll(patch.Inline, "192.0.2.", strings.TrimSuffix(guest.Host.String(), "1"))
 	}
 	s.guests = append(slices.Clone(s.guests), g)
-	if err := errors.Join(g.PowerOn(), s.await(ctx, bootLimit, inMaintenance(g))); err != nil {
-		return err
-	}
 	return s.create(ctx, m)
 }

@@ -27,9 +27,8 @@ type scenario struct {
 }
 
 var scenarios = []scenario{
-	install, reboot, rotateCA, restore, kubernetesUpgrade, talosUpgrade, failedInstaller,
-	restoreSurvivor, removal, encryption, sharedHardware, importCluster, currentContract,
-	gettingStarted, rollingReboot, replaceHolder, replaceFailed, selfManaged, previousContract,
+	install, reboot, rotateCA, restore, removal, patchUpgrades, talosUpgrade, encryption, importCluster, currentContract,
+	gettingStarted, rollingReboot, restoreSurvivor, replaceFailed, selfManaged, previousContract,
 }
 
 // AllScenarios returns the names of all scenarios.

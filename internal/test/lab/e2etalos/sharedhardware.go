@@ -25,17 +25,29 @@ addresses:
   - address: ${address}/24
 `
 
-// sharedHardware verifies a cluster of two machines that have the same SMBIOS UUID and change their addresses when they are configured.
-var sharedHardware = scenario{
-	name: "shared-hardware", profile: withoutPods,
-	guests: slices.Repeat([]guest.Spec{{UUID: sharedUUID, StaticAddress: true}}, 2),
-	checks: func(s *suite) []probe.Check { return s.fromMaintenanceMode(s.sharedHardwareChecks()) },
-}
+// sharedHardware has two machines with one SMBIOS UUID, which change their addresses when they are configured. Talos would reject a
+// nodeID key for the default UUIDs of the lab.
+var sharedHardware = slices.Repeat([]guest.Spec{{UUID: sharedUUID, StaticAddress: true}}, 2)
 
-const sharedUUID = "1c402000-0000-4000-8000-00000000c0de"
+const sharedUUID = "7b1e5c92-3fa4-4d68-9c07-e2a6d1f3b845"
 
 func (s *suite) sharedHardwareChecks() []probe.Check {
 	controlPlane, worker := s.controlPlane(), s.worker()
+	return []probe.Check{
+		{
+			Name: "both machines respond with the cluster's PKI at their static addresses only",
+			Run:  s.eventually(queryTimeout, s.on(controlPlane, lacksDHCPAddress(controlPlane)), s.on(worker, lacksDHCPAddress(worker))),
+		},
+		{
+			Name: "the Nodes have the same system UUID, and each TalosMachine reports its own Node and pins its own hardware address",
+			Run:  s.eventually(2*providerPoll, s.reportsOwnNode(controlPlaneName, controlPlane), s.reportsOwnNode(workerName, worker)),
+		},
+	}
+}
+
+// removeOnlyWorker returns a step that removes the worker. The control plane node must keep its Node, its boot ID and its configuration.
+func (s *suite) removeOnlyWorker() func(context.Context) error {
+	controlPlane := s.controlPlane()
 	var before revision
 	var nodeUID types.UID
 	readNodeUID := func(ctx context.Context) error {
@@ -52,29 +64,10 @@ func (s *suite) sharedHardwareChecks() []probe.Check {
 		}
 		return expect("the UID of the Node "+node.Name, node.UID, nodeUID)
 	}
-	return []probe.Check{
-		{
-			Name: "both machines are installed, and respond with the cluster's PKI at their static addresses only",
-			Run: steps(s.createSharedHardwareCluster, s.eventually(rolloutLimit,
-				s.on(controlPlane, bootedFromDisk, lacksDHCPAddress(controlPlane)), s.on(worker, bootedFromDisk, lacksDHCPAddress(worker)))),
-		},
-		{Name: "both Nodes are Ready", Run: steps(s.eventually(bootLimit, s.on(controlPlane, hasVoters(1))), s.healthy())},
-		{
-			Name: "the Nodes have the same system UUID, and each TalosMachine reports its own Node and pins its own hardware address",
-			Run:  s.eventually(2*providerPoll, s.reportsOwnNode(controlPlaneName, controlPlane), s.reportsOwnNode(workerName, worker)),
-		},
-		{
-			Name: "the deleted worker returns to maintenance mode at its DHCP address, and its Node is removed",
-			Run:  steps(s.eventually(queryTimeout, s.on(controlPlane, before.read), readNodeUID), s.removeWorker()),
-		},
-		{
-			Name: "the control plane node keeps its Node, its boot ID and its configuration",
-			Run:  s.eventually(queryTimeout, hasSameNode, s.on(controlPlane, before.isCurrent)),
-		},
-	}
+	return steps(s.eventually(queryTimeout, s.on(controlPlane, before.read), readNodeUID), s.removeWorker(),
+		s.eventually(queryTimeout, hasSameNode, s.on(controlPlane, before.isCurrent)))
 }
 
-// createSharedHardwareCluster specifies neither UUIDs nor hardware addresses, so the provider must detect the shared UUID.
 func (s *suite) createSharedHardwareCluster(ctx context.Context) error {
 	cluster := s.newCluster()
 	p := &cluster.Spec.ForProvider
@@ -82,12 +75,17 @@ func (s *suite) createSharedHardwareCluster(ctx context.Context) error {
 	p.ConfigPatches = append(p.ConfigPatches, v1alpha1.ClusterConfigPatch{
 		Inline: staticAddressPatch, Substitute: true,
 	})
+	return s.create(ctx, cluster)
+}
+
+// addSharedHardware specifies neither UUIDs nor hardware addresses, so the provider must detect the shared UUID.
+func (s *suite) addSharedHardware(ctx context.Context) error {
 	machine := func(name string, role v1alpha1.MachineRole, g *guest.Machine) *v1alpha1.TalosMachine {
 		m := s.newMachine(name, role, g)
 		m.Spec.ForProvider.UUID, m.Spec.ForProvider.MaintenanceAddress = "", g.MaintenanceAddress.String()
 		return m
 	}
-	return s.create(ctx, cluster,
+	return s.create(ctx,
 		machine(controlPlaneName, v1alpha1.RoleControlPlane, s.controlPlane()), machine(workerName, v1alpha1.RoleWorker, s.worker()))
 }
 

@@ -13,8 +13,14 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
 )
 
-// failedInstaller verifies the recovery from a failed installer, and the upgrade of a reset machine that has the earlier version.
-var failedInstaller = pair.booted(scenario{name: "failed-installer", needsNextPatch: true, checks: func(s *suite) []probe.Check {
+// patchUpgrades verifies a Kubernetes upgrade, the recovery from a failed installer, and the upgrade of a reset machine that has the
+// earlier Talos version.
+var patchUpgrades = pair.booted(scenario{
+	name: "patch-upgrades", needsNextPatch: true, providerEnv: []string{doubleWait}, checks: (*suite).patchUpgradeChecks,
+})
+
+func (s *suite) patchUpgradeChecks() []probe.Check {
+	const kubernetes = talosimage.NextKubernetes
 	current, next := s.artifacts.Talos, s.artifacts.NextPatchTalos
 	swapInstallers := func(context.Context) error {
 		s.network.SwapImages(talosimage.FactoryInstaller(next), talosimage.FailingInstaller)
@@ -22,6 +28,7 @@ var failedInstaller = pair.booted(scenario{name: "failed-installer", needsNextPa
 	}
 	var before revision
 	return []probe.Check{
+		s.kubernetesUpgrade(kubernetes),
 		{Name: "a deleted worker returns to maintenance mode with Talos " + current, Run: s.removeWorker()},
 		{
 			Name: "the control plane node restarts into Talos " + current + " after its installer has failed",
@@ -34,8 +41,8 @@ var failedInstaller = pair.booted(scenario{name: "failed-installer", needsNextPa
 			),
 		},
 		{
-			Name: "it also boots Talos " + current + " after a power cut, while the provider is stopped",
-			Run:  s.afterPowerCutOf(s.guests[:1], s.on(s.controlPlane(), runsTalos(current))),
+			Name: "it also boots Talos " + current + " and selects the new kubelet after a power cut, while the provider is stopped",
+			Run:  s.afterPowerCutOf(s.guests[:1], s.on(s.controlPlane(), runsTalos(current), hasKubeletImage(kubernetes))),
 		},
 		{
 			Name: "it runs Talos " + next + " after ichorctl retry",
@@ -66,11 +73,11 @@ var failedInstaller = pair.booted(scenario{name: "failed-installer", needsNextPa
 				s.edit(func(p *v1alpha1.TalosClusterParameters) { p.Rollout.Paused = "" }),
 				s.eventually(rolloutLimit, s.isOutdated(workerName, false)),
 				s.on(s.worker(), runsTalos(next)),
-				s.healthy(),
+				s.healthy(), s.eventually(queryTimeout, s.runsKubernetes(kubernetes)),
 			),
 		},
 	}
-}})
+}
 
 // isOutdated is met when the presence of the taint for an outdated image on a Node is as wanted.
 func (s *suite) isOutdated(name string, want bool) condition {
