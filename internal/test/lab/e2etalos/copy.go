@@ -44,9 +44,10 @@ var pair = storedCluster{
 	create: (*suite).installationChecks, settle: (*suite).healthy,
 }
 
-// trio is the cluster of Getting started.
+// trio is the cluster of Getting started. Three emulated control planes with Talos 1.14 do not become healthy on two cores.
 var trio = storedCluster{
-	name: "trio", profile: withoutPods, usesHostEtcd: true, guests: []guest.Spec{{}, {}, {}, {StaticAddress: true}}, size: controlPlanes,
+	name: "trio", profile: previousMinor, usesHostEtcd: true, size: controlPlanes,
+	guests: []guest.Spec{{PreviousMinor: true}, {PreviousMinor: true}, {PreviousMinor: true}, {PreviousMinor: true, StaticAddress: true}},
 	create: (*suite).creationChecks,
 	// Three simultaneous boots overload the host for minutes, and a measurement must not include that time.
 	settle: func(s *suite) func(context.Context) error {
@@ -84,7 +85,7 @@ func (c storedCluster) booted(sc scenario) scenario {
 // copyDir returns the directory of the copy that fits the images and the settings of the lab. A copy is used only on the day on which it
 // was made, so its certificates are recent.
 func (s *suite) copyDir(c storedCluster) string {
-	key := sha256.Sum256(fmt.Append(nil, s.artifacts.Fingerprint, c.profile.patches(), lowLoadPatch, s.started.Format(time.DateOnly)))
+	key := sha256.Sum256(fmt.Append(nil, s.artifacts.Fingerprint, c.profile.patches(), c.profile.lowLoadPatch(), s.started.Format(time.DateOnly)))
 	return filepath.Join(s.artifacts.Copies, c.name, fmt.Sprintf("%x", key[:8]))
 }
 

@@ -28,12 +28,6 @@ import (
 // controlPlanes is the size of the cluster of Getting started, without its workers.
 const controlPlanes = 3
 
-// lowLoadPatch reduces the periodic work of a control plane node, so that three emulated machines fit on two cores.
-const lowLoadPatch = `cluster: {etcd: {extraArgs: {backend-batch-interval: 5s, log-level: error}}}
----
-{apiVersion: v1alpha1, kind: KubeletConfig, extraArgs: {housekeeping-interval: 5m}}
-`
-
 // gettingStarted creates three control plane nodes behind a virtual IP, with the commands of the manual.
 var gettingStarted = trio.uninstalled(scenario{name: "getting-started", checks: func(s *suite) []probe.Check {
 	var failures failureWatch
@@ -87,7 +81,7 @@ func (s *suite) initTopology(ctx context.Context, flags ...string) (*topology.Ta
 	settings := s.newCluster().Spec.ForProvider
 	t.Spec.Network, t.Spec.ConfigPatches = settings.Network, settings.ConfigPatches
 	t.Spec.ConfigPatches = append(t.Spec.ConfigPatches,
-		v1alpha1.ClusterConfigPatch{Scope: v1alpha1.PatchScopeControlPlane, Inline: lowLoadPatch})
+		v1alpha1.ClusterConfigPatch{Scope: v1alpha1.PatchScopeControlPlane, Inline: s.profile.lowLoadPatch()})
 	return t, expect("the number of control plane nodes from ichorctl init", len(t.Spec.ControlPlanes.Machines), len(s.guests))
 }
 

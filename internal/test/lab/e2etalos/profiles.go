@@ -37,6 +37,15 @@ func (p profile) patches() []v1alpha1.ClusterConfigPatch {
 	}
 }
 
+// lowLoadPatch reduces the periodic work of a control plane node, so that several emulated machines fit on two cores.
+func (p profile) lowLoadPatch() string {
+	const etcd = "cluster: {etcd: {extraArgs: {backend-batch-interval: 5s, log-level: error}}}\n"
+	if p == previousMinor {
+		return etcd + "machine: {kubelet: {extraArgs: {housekeeping-interval: 5m}}}"
+	}
+	return etcd + "---\n{apiVersion: v1alpha1, kind: KubeletConfig, extraArgs: {housekeeping-interval: 5m}}"
+}
+
 const (
 	isolationDocuments = `{apiVersion: v1alpha1, kind: KubeletConfig, config: {makeIPTablesUtilChains: false}}
 ---
