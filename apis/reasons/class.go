@@ -66,10 +66,11 @@ var classes = map[Class][]string{
 		ConfigRejected, KeyNotEnrolled, VersionDiffers, RolledBack, Stalled, ProviderSilent, MayNotApprove, ApprovalNotDeclared,
 		ApprovalComposed, MachineNotAllowed, NamespaceTerminating, DiskNotWiped, KeptOut, NotAllowed, LastControlPlane,
 		VolumeNotListed, VolumeNotFound, LocalVolumes, DuplicateMachine, SelfManaged, LastProviderNode, NoTargets, RemoveInstead,
-		NotBlank, NothingToRollBack, NotPausedYet, EtcdTooNew, KubernetesTooNew, SnapshotAmbiguous, SnapshotUnusable, NotConfirmed,
+		NotBlank, NothingToRollBack, NotPausedYet, EtcdTooNew, FormTooNew, KubernetesTooNew, SnapshotAmbiguous, SnapshotUnusable,
+		NotConfirmed,
 		NotCancelable, NotAcknowledged, EtcdServes, MachineAnswers, RestoreFailed, NotOffered, CredentialsGiven, "Invalid",
 		"UpdateFailed", "InventoryUnknown", "KeptUnlisted", "ClassNotFound", "ClassNotAllowed", "TemplateInvalid", "LimitReached",
-		"VMFailed", "NoAddress", "AddressConflict", "VMKept", "BelowCount", "Refused",
+		"VMFailed", "NoAddress", "AddressConflict", "VMKept", "BelowCount", "Refused", PathBlocked, UnsupportedVersion,
 	},
 	Unstable: {
 		WorkFailed, EtcdDegraded, EtcdUnknown, AwaitingMembers, APIUnavailable, "Unavailable", "AddressLost",

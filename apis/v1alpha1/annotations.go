@@ -134,6 +134,10 @@ const (
 	// servers have reached. A kubelet can connect to any API server and must not be newer than it. The provider writes this annotation.
 	AnnotationKubelets = Group + "/kubelets"
 
+	// AnnotationPath on a TalosCluster records an upgrade that needs several steps, as `<talos>/<kubernetes>` pairs that are separated by
+	// spaces. The first pair is the start, and `*` precedes the current one. The provider writes it.
+	AnnotationPath = Group + "/path"
+
 	// AnnotationRotation on a TalosCluster records the state of a CA rotation that is in progress. The provider writes it. The keys are
 	// stored in the PKI Secret.
 	AnnotationRotation = Group + "/rotation"

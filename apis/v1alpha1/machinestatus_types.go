@@ -185,6 +185,19 @@ const (
 	OriginSecret ConfigOrigin = "Secret"
 )
 
+// A PathCheck reports whether a machine can take the remaining steps of an upgrade path.
+type PathCheck struct {
+	// Passed is true if the patches are valid for each step, and the machine has pulled the images.
+	// +optional
+	Passed bool `json:"passed,omitempty"`
+	// Problem describes the step that the machine cannot take.
+	// +optional
+	Problem string `json:"problem,omitempty"`
+	// Pulled identifies the path whose images the machine has pulled.
+	// +optional
+	Pulled string `json:"pulled,omitempty"`
+}
+
 // MachineConfigObservation is the observed state of a machine configuration.
 type MachineConfigObservation struct {
 	// State compares the machine to the desired configuration.
@@ -208,6 +221,12 @@ type MachineConfigObservation struct {
 	// Rotation is the state of the cluster's CA rotation at the last comparison. It is empty if no rotation was in progress.
 	// +optional
 	Rotation string `json:"rotation,omitempty"`
+	// Path identifies the step of the cluster's upgrade path at the last comparison. It is empty if the cluster had no path.
+	// +optional
+	Path string `json:"path,omitempty"`
+	// PathCheck is the result of checking the machine against the remaining steps of that path.
+	// +optional
+	PathCheck PathCheck `json:"pathCheck,omitzero"`
 	// APIServer is the kube-apiserver version with which the machine was last healthy. It is empty for workers.
 	// +optional
 	APIServer string `json:"apiServer,omitempty"`
@@ -258,6 +277,10 @@ type MachineConfigObservation struct {
 	// Talos version that the cluster was created with.
 	// +optional
 	Contract string `json:"contract,omitempty"`
+	// OldestTalos is the oldest Talos minor version that can read the form of the running configuration. It is unset for the form before
+	// Talos 1.14.
+	// +optional
+	OldestTalos string `json:"oldestTalos,omitempty"`
 	// Undone is true if the last configuration change was reverted, and the spec no longer has it. That failure then stops no other change.
 	// +optional
 	Undone bool `json:"undone,omitempty"`
@@ -281,6 +304,6 @@ type RemovalObservation struct {
 }
 
 // SpecRevision returns a value for MachineConfigObservation.LastInSync, from the inputs of a comparison.
-func SpecRevision(clusterGeneration, generation int64, kubelets, rotation string) string {
-	return fmt.Sprintf("%d,%d,%s,%s", clusterGeneration, generation, kubelets, rotation)
+func SpecRevision(clusterGeneration, generation int64, kubelets, rotation, path string) string {
+	return fmt.Sprintf("%d,%d,%s,%s%s", clusterGeneration, generation, kubelets, rotation, path)
 }

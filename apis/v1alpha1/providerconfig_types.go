@@ -27,10 +27,32 @@ type ProviderConfigSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^(([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]])(:[0-9]+)?(/[0-9A-Za-z._-]+)*)?$')",message="must be a host with an optional port and path, and without https://, such as factory.talos.dev or registry.example.org:5000/factory"
 	ImageFactory string `json:"imageFactory,omitempty"`
 
+	// IntermediateVersions selects the patch versions through which a cluster passes if its upgrade needs several steps. Default: the
+	// versions that are built into the provider.
+	// +optional
+	IntermediateVersions IntermediateVersions `json:"intermediateVersions,omitzero"`
+
 	// Snapshots specifies where etcd snapshots are stored. Set exactly one of s3 and directory. A snapshot contains all Kubernetes API
 	// objects of a cluster, including Secrets. If unset, no snapshots can be taken.
 	// +optional
 	Snapshots *SnapshotStore `json:"snapshots,omitempty"`
+}
+
+// IntermediateVersions replace the built-in patch versions of an upgrade path. The first entry with a minor version applies.
+type IntermediateVersions struct {
+	// Talos lists Talos versions, such as v1.13.10. At most 16 entries.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:Pattern=`^v?1[.][0-9]{1,3}[.][0-9]{1,3}$`
+	Talos []string `json:"talos,omitempty"`
+
+	// Kubernetes lists Kubernetes versions, such as v1.35.4. At most 16 entries.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:Pattern=`^v?1[.][0-9]{1,3}[.][0-9]{1,3}$`
+	Kubernetes []string `json:"kubernetes,omitempty"`
 }
 
 // ProviderCredentials specify the source of the Talos API credentials.

@@ -67,6 +67,38 @@ type Rollout struct {
 	Checks []RolloutCheck `json:"checks,omitempty"`
 }
 
+// WorkerUpdates are the settings with which workers differ from the versions and the rollout of their cluster.
+type WorkerUpdates struct {
+	// Versions keeps a worker on an earlier Talos version than its cluster. Default: the version of the cluster.
+	// +optional
+	Versions WorkerVersions `json:"versions,omitzero"`
+
+	// Rollout limits how many workers of a pool are updated at the same time. Default: the limit of the cluster.
+	// +optional
+	Rollout WorkerRollout `json:"rollout,omitzero"`
+}
+
+// WorkerVersions are the newest versions that a worker may get.
+type WorkerVersions struct {
+	// Talos is the newest Talos version that a worker gets, such as v1.13.9. It can be one minor version behind the cluster, and must support
+	// its Kubernetes version. It never downgrades a machine. Default: no limit.
+	// +optional
+	// +kubebuilder:validation:MaxLength=128
+	// +kubebuilder:validation:Pattern=`^v?1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$`
+	Talos string `json:"talos,omitempty"`
+}
+
+// A WorkerRollout replaces the rollout settings of a cluster for some workers.
+type WorkerRollout struct {
+	// MaxUnavailable replaces rollout.maxUnavailable of the cluster: 1 to 1000, or a percentage of the workers in the same pool, such as
+	// 10%. A worker starts only while fewer workers of the cluster are being updated. Default: the value of the cluster.
+	// +optional
+	// +kubebuilder:validation:XIntOrString
+	// +kubebuilder:validation:MaxLength=4
+	// +kubebuilder:validation:XValidation:rule="type(self) == int ? self >= 1 && self <= 1000 : self.matches('^([1-9][0-9]?|100)%$')",message="must be a number from 1 to 1000, or a percentage such as 10%"
+	MaxUnavailable *intstr.IntOrString `json:"maxUnavailable,omitempty"`
+}
+
 // A RebootMode selects how the provider reboots machines.
 // +kubebuilder:validation:Enum=Auto;PowerCycle;Kexec
 type RebootMode string
@@ -163,6 +195,13 @@ type RolloutObservation struct {
 	// Kubernetes is the desired Kubernetes version, preceded by any other versions that machines still run, such as v1.34.2 -> v1.35.4.
 	// +optional
 	Kubernetes string `json:"kubernetes,omitempty"`
+	// Path lists the upgrades that lead to the desired versions, such as Talos v1.14.1. It is set only while more than one is needed.
+	// +optional
+	// +listType=atomic
+	Path []string `json:"path,omitempty"`
+	// Step is the number of the current entry of path, starting at 1. It is unset during the checks that precede the first entry.
+	// +optional
+	Step int `json:"step,omitempty"`
 	// Took lists the update durations of the three most recently updated machines, latest first.
 	// +optional
 	// +listType=atomic

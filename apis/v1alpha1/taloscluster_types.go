@@ -33,6 +33,12 @@ type TalosClusterParameters struct {
 	// +optional
 	Versions ClusterVersions `json:"versions"`
 
+	// ConfigVersion is the Talos minor version whose configuration form and defaults the machines get, such as v1.14. An upgrade does not
+	// change it. Raise it in a separate edit after the upgrade, with `ichorctl convert`. That reboots every machine. Default:
+	// secretsRef.talosVersion, or the Talos version that the cluster was created with.
+	// +optional
+	ConfigVersion ConfigVersion `json:"configVersion,omitempty"`
+
 	// Installer selects the Talos installer image. Set image, or schematic, or any of extensions, kernelArgs and overlay. Default: each
 	// machine keeps the schematic that it booted with, or gets the official installer for versions.talos.
 	// +optional
@@ -114,18 +120,23 @@ type ControlPlaneParameters struct {
 	Count int `json:"count"`
 }
 
+// A ConfigVersion is the Talos minor version that machine configurations are generated for.
+// +kubebuilder:validation:MaxLength=16
+// +kubebuilder:validation:XValidation:rule="self.matches('^v1[.][0-9]{1,3}$')",message="must be a Talos minor version, such as v1.14"
+type ConfigVersion string
+
 // ClusterVersions are the desired versions of a cluster. The prefix v is optional.
 // +kubebuilder:validation:XValidation:rule="has(self.talos) && has(self.kubernetes)",message="talos and kubernetes must be set, such as v1.13.9 and v1.35.4"
 type ClusterVersions struct {
-	// Talos is the desired Talos version, such as v1.13.9. Upgrade by one minor version at a time. To downgrade, use a TalosOperation of
-	// kind Rollback. Required.
+	// Talos is the desired Talos version, such as v1.13.9. The provider upgrades through each minor version before it. To downgrade,
+	// use a TalosOperation of kind Rollback. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=128
 	// +kubebuilder:validation:XValidation:rule="self.matches('^v?1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')",message="must be a Talos version, such as v1.13.9"
 	Talos string `json:"talos"`
 
-	// Kubernetes is the desired Kubernetes version, such as v1.35.4. Upgrade by one minor version at a time. The minor version cannot be
-	// downgraded. Required.
+	// Kubernetes is the desired Kubernetes version, such as v1.35.4. The provider upgrades through each minor version before it. The
+	// minor version cannot be downgraded. Required.
 	// +optional
 	// +kubebuilder:validation:MaxLength=128
 	// +kubebuilder:validation:XValidation:rule="self.matches('^v?1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')",message="must be a Kubernetes version, such as v1.35.4"
@@ -182,9 +193,8 @@ type SecretsBundleReference struct {
 	Key string `json:"key,omitempty"`
 
 	// TalosVersion is the Talos version that the cluster was originally created with, such as v1.9.0. The provider generates machine
-	// configurations for that version, so newer defaults do not change the imported machines. Keep it when you upgrade Talos, because a
-	// change can reboot every machine. Default: the version in a file from `ichorctl export`, or else detected from the running
-	// configuration.
+	// configurations for that version, so newer defaults do not change the imported machines. Keep it when you upgrade Talos.
+	// configVersion takes precedence. Default: the version in a file from `ichorctl export`, or else detected from the running configuration.
 	// +optional
 	// +kubebuilder:validation:MaxLength=128
 	// +kubebuilder:validation:XValidation:rule="self.matches('^v?1[.][0-9]+([.][0-9]+(-[0-9A-Za-z.-]+)?)?$')",message="must be the Talos version that the cluster was created with, such as v1.9.0"
@@ -201,8 +211,8 @@ type TalosClusterObservation struct {
 	// +optional
 	SelfManaged bool `json:"selfManaged,omitempty"`
 
-	// BeganWith is the Talos version that the cluster was created with. Machine configurations keep the format of that version, and patches
-	// must match it. It is unset if the desired Talos version uses the same format.
+	// BeganWith is the Talos version that the cluster was created with. Machine configurations keep the format of that version, unless
+	// configVersion selects another one. It is unset if the desired Talos version uses the same format.
 	// +optional
 	BeganWith string `json:"beganWith,omitempty"`
 
@@ -333,10 +343,14 @@ type DisruptionObservation struct {
 
 // ObservedVersions are the versions that the machines of a cluster run.
 type ObservedVersions struct {
-	// Talos lists the Talos versions.
+	// Talos lists the Talos versions of all machines, except those in pinnedTalos.
 	// +optional
 	// +listType=set
 	Talos []string `json:"talos,omitempty"`
+	// PinnedTalos lists the Talos versions of the workers that have reached their own versions.talos.
+	// +optional
+	// +listType=set
+	PinnedTalos []string `json:"pinnedTalos,omitempty"`
 	// Kubernetes lists the kubelet versions.
 	// +optional
 	// +listType=set

@@ -30,6 +30,7 @@ const (
 // +kubebuilder:validation:XValidation:rule="has(self.role)",message="role must be set: controlplane or worker"
 // +kubebuilder:validation:XValidation:rule="has(self.address)",message="address must be set: an IP address or a hostname, such as 192.0.2.11"
 // +kubebuilder:validation:XValidation:rule="has(self.install)",message="install must be set: either install.disk, such as /dev/sda, or install.diskSelector"
+// +kubebuilder:validation:XValidation:rule="!has(self.role) || self.role == 'worker' || (!has(self.versions) && !has(self.rollout))",message="versions and rollout can be set only for a worker"
 type TalosMachineParameters struct {
 	// ClusterRef references the TalosCluster that the machine belongs to, in the same namespace. Required unless clusterSelector is set.
 	// Immutable once set.
@@ -112,6 +113,8 @@ type TalosMachineParameters struct {
 	// reinstalls Talos with a drain and a reboot. Default: the installer of the TalosCluster.
 	// +optional
 	Installer *Installer `json:"installer,omitempty"`
+
+	WorkerUpdates `json:",inline"`
 
 	// Node specifies the labels, annotations and taints of the machine's Kubernetes Node. The provider sets those that the machine is not
 	// permitted to set, such as the label node-role.kubernetes.io/worker.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/compatibility/talos112"
@@ -17,19 +18,22 @@ import (
 // A release is a Talos 1.x minor version and the range of Kubernetes 1.x minor versions that it supports.
 type release struct {
 	talos, oldest, newest uint64
-	// example is an existing patch version, for use in messages.
-	example string
+	// patch is the version that a path and a new cluster use by default.
+	patch string
 	// etcd is the etcd 3.x minor version that the release includes.
 	etcd uint64
 }
 
 // releases lists the supported Talos releases. The Kubernetes ranges come from the Talos machinery module, which also generates the
-// machine configuration. Add a release only after that module supports it, and compare package componentconfig with its source.
+// machine configuration. docs/development/new-versions.md explains how to add a release.
 var releases = []release{
 	{talos112.MajorMinor[1], talos112.MinimumKubernetesVersion.Minor, talos112.MaximumKubernetesVersion.Minor, "v1.12.11", 6},
 	{talos113.MajorMinor[1], talos113.MinimumKubernetesVersion.Minor, talos113.MaximumKubernetesVersion.Minor, "v1.13.9", 6},
 	{talos114.MajorMinor[1], talos114.MinimumKubernetesVersion.Minor, talos114.MaximumKubernetesVersion.Minor, "v1.14.1", 7},
 }
+
+// kubernetesPatches has the version of each supported Kubernetes 1.x minor version that a path and a new cluster use by default.
+var kubernetesPatches = []string{"v1.30.14", "v1.31.14", "v1.32.13", "v1.33.13", "v1.34.5", "v1.35.12", "v1.36.8", "v1.37.4"}
 
 func (r release) String() string {
 	return fmt.Sprintf("1.%d (with Kubernetes 1.%d to 1.%d)", r.talos, r.oldest, r.newest)
@@ -38,7 +42,7 @@ func (r release) String() string {
 // Newest returns a version of the newest supported Talos release, and of the newest Kubernetes release that it supports. Callers use them
 // as defaults.
 func Newest() (talos, kubernetes string) {
-	talos = releases[len(releases)-1].example
+	talos = releases[len(releases)-1].patch
 	return talos, NewestKubernetes(talos)
 }
 
@@ -49,7 +53,21 @@ func NewestKubernetes(talos string) string {
 	if err != nil {
 		return ""
 	}
-	return fmt.Sprintf("v1.%d.0", r.newest)
+	return withMinor(fmt.Sprintf("1.%d", r.newest), kubernetesPatches)
+}
+
+// Unsupported names the newest running versions that are newer than every supported one, such as "Talos v1.15.0". It is empty if there
+// are none.
+func Unsupported(r Running) string {
+	var all []string
+	talos, kubernetes := Newest()
+	if v := Latest(slices.Concat(r.Talos, r.PinnedTalos)); HasNewerMinor(v, talos) {
+		all = append(all, "Talos "+v)
+	}
+	if v := Latest(r.Kubernetes); HasNewerMinor(v, kubernetes) {
+		all = append(all, "Kubernetes "+v)
+	}
+	return strings.Join(all, " and ")
 }
 
 // CheckTalos returns an error that lists the supported versions if the Talos version is not supported.
@@ -62,7 +80,7 @@ func releaseOf(talos string) (release, error) {
 	v, err := parse(talos)
 	if err != nil {
 		return release{}, fmt.Errorf("it is not a Talos version such as %s. This provider version %s",
-			releases[len(releases)-1].example, describeSupported())
+			releases[len(releases)-1].patch, describeSupported())
 	}
 	for _, r := range releases {
 		if v.Major() == 1 && uint64(v.Minor()) == r.talos {
@@ -96,10 +114,6 @@ func CheckKubernetes(talos, kubernetes string) error {
 	return fmt.Errorf("Talos 1.%d supports Kubernetes 1.%d to 1.%d", r.talos, r.oldest, r.newest) //nolint:staticcheck // Proper noun.
 }
 
-// newestUpgradeMinor is the newest Kubernetes 1.x minor version whose upgrade prerequisites the provider can check. A new cluster may be
-// created with a newer version.
-const newestUpgradeMinor = 36
-
 // CheckStep returns an error unless a cluster that runs the given Kubernetes versions can move to the desired version in one step.
 // Upgrades advance one minor version at a time. Minor version downgrades are rejected, because an older API server may be unable to read
 // newer data. Invalid versions are ignored here and validated elsewhere.
@@ -117,9 +131,6 @@ func CheckStep(runs []string, desired string) error {
 		return fmt.Errorf("Kubernetes v%s is running and can only be upgraded by one minor version at a time. Set a 1.%d version next, "+
 			"and continue when all machines run it",
 			oldest, oldest.Minor()+1)
-	case to.Minor() > oldest.Minor() && to.Minor() > newestUpgradeMinor:
-		return fmt.Errorf("this provider version does not support upgrades from Kubernetes %d.%d to %d.%d. Upgrade the provider first",
-			oldest.Major(), oldest.Minor(), to.Major(), to.Minor())
 	}
 	return nil
 }
@@ -132,6 +143,13 @@ func Newer(a, b string) bool {
 	_, va := versionRange([]string{a})
 	_, vb := versionRange([]string{b})
 	return va != nil && vb != nil && vb.LessThan(va)
+}
+
+// HasNewerMinor reports whether version a has a newer minor version than b. Either may lack its patch version.
+func HasNewerMinor(a, b string) bool {
+	x, errX := version.ParseMajorMinor(a)
+	y, errY := version.ParseMajorMinor(b)
+	return errX == nil && errY == nil && x.GreaterThan(y)
 }
 
 // Minor returns the major and minor part of a version, such as 1.35, or an empty string if the version is invalid.
@@ -150,6 +168,23 @@ func Oldest(all []string) string {
 		return ""
 	}
 	return "v" + oldest.String()
+}
+
+// Latest returns the newest valid version, or an empty string if there is none.
+func Latest(all []string) string {
+	_, newest := versionRange(all)
+	if newest == nil {
+		return ""
+	}
+	return "v" + newest.String()
+}
+
+// AtMost returns a version, or the limit if that is valid and older.
+func AtMost(v, limit string) string {
+	if Newer(v, limit) {
+		return limit
+	}
+	return v
 }
 
 // versionRange returns the oldest and the newest valid version, or nil if there is none.

@@ -79,8 +79,7 @@ func TestCheckStep(t *testing.T) {
 		{"back", []string{"v1.35.4", "v1.36.1"}, "v1.35.4", "Kubernetes v1.36.1 is already running and cannot be downgraded. Set the version " +
 			"to v1.36.1 or newer"},
 		{"back within a minor, which ends an upgrade", []string{"v1.35.4"}, "v1.35.3", ""},
-		{"an unsupported minor version", []string{"v1.36.1"}, "v1.37.0", "this provider version does not support upgrades from " +
-			"Kubernetes 1.36 to 1.37. Upgrade the provider first"},
+		{"the newest minor version", []string{"v1.36.1"}, "v1.37.0", ""},
 	} {
 		if diff := cmp.Diff(tc.want, text(CheckStep(tc.runs, tc.declared))); diff != "" {
 			t.Errorf("%s: -want +got:\n%s", tc.reason, diff)

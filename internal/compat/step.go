@@ -52,7 +52,7 @@ func nextMinorAdvice(runs *version.Version) string {
 		return fmt.Sprintf("Upgrade all machines to Talos %s manually first, with talosctl upgrade: this provider version does not "+
 			"support that release", minor)
 	}
-	return fmt.Sprintf("Set a %s version next, such as %s, and continue when all machines run it", minor, r.example)
+	return fmt.Sprintf("Set a %s version next, such as %s, and continue when all machines run it", minor, r.patch)
 }
 
 // etcdDowngradeAdvice returns the instructions for downgrading etcd before a Talos rollback. It returns an empty string if both Talos
@@ -72,8 +72,10 @@ func etcdDowngradeAdvice(from, to *version.Version) string {
 func HasStockInstaller(talos string) bool { return Minor(talos) != "1.14" && Newer("v1.14.0", talos) }
 
 // ChangesEtcd reports whether two Talos versions include different etcd minor versions, in which case the older etcd cannot read the data
-// of the newer one. It returns true if either version is unsupported.
-func ChangesEtcd(from, to string) bool { return Etcd(from) == "" || Etcd(from) != Etcd(to) }
+// of the newer one. That is assumed for an unsupported version, unless both have the same minor version.
+func ChangesEtcd(from, to string) bool {
+	return Minor(from) == "" || (Minor(from) != Minor(to) && (Etcd(from) == "" || Etcd(from) != Etcd(to)))
+}
 
 // HasOlderEtcd reports whether a Talos version includes an older etcd minor version than another. Such a member cannot join a cluster in
 // which all members have the newer version.

@@ -83,17 +83,17 @@ func TestInstallersAcceptEachStep(t *testing.T) {
 	}
 	hosts := []string{"v1.10.9", "v1.11.0", "v1.11.6", "v1.12.0", "v1.13.0", "v1.15.0"}
 	for _, r := range releases {
-		hosts = append(hosts, r.example)
+		hosts = append(hosts, r.patch)
 	}
 	accepted := 0
 	for _, host := range hosts {
 		for _, r := range releases {
-			if CheckTalosStep([]string{host}, r.example) != nil {
+			if CheckTalosStep([]string{host}, r.patch) != nil {
 				continue
 			}
 			accepted++
-			if err := parse(r.example).UpgradeableFrom(parse(host)); err != nil {
-				t.Errorf("from %s to %s: %v", host, r.example, err)
+			if err := parse(r.patch).UpgradeableFrom(parse(host)); err != nil {
+				t.Errorf("from %s to %s: %v", host, r.patch, err)
 			}
 		}
 	}
@@ -113,6 +113,7 @@ func TestChangesEtcd(t *testing.T) {
 		{from: "v1.14.1", to: "v1.13.9", want: true},
 		{from: "", to: "v1.14.1", want: true},
 		{from: "v1.13.9", to: "v1.99.0", want: true},
+		{from: "v1.99.0", to: "v1.99.1"},
 	} {
 		if got := ChangesEtcd(tc.from, tc.to); got != tc.want {
 			t.Errorf("ChangesEtcd(%q, %q) = %v, want %v", tc.from, tc.to, got, tc.want)

@@ -36,7 +36,6 @@ type Access struct {
 	bundle      *pki.Bundle
 	kube        kubernetes.Interface
 	objects     dynamic.Interface
-	config      *rest.Config
 	direct      *http.Client // connects to an individual API server at any address
 
 	// accepted and rejected are the probe clients that a machine must accept and reject after it has applied the current rotation phase.
@@ -66,9 +65,6 @@ func (a *Access) Kubernetes() (kubernetes.Interface, error) {
 
 // Objects returns a dynamic client for the cluster's Kubernetes API.
 func (a *Access) Objects() (dynamic.Interface, error) { return a.objects, a.checkPKI() }
-
-// RESTConfig returns a configuration for further clients of the cluster's Kubernetes API. They share the connections of the others.
-func (a *Access) RESTConfig() (*rest.Config, error) { return a.config, a.checkPKI() }
 
 // checkPKI returns an error if there is no PKI, and therefore no Kubernetes client.
 func (a *Access) checkPKI() error {
@@ -151,7 +147,6 @@ func (a *Access) openKubernetes(cluster *v1alpha1.TalosCluster, now time.Time) e
 	if a.objects, err = dynamic.NewForConfigAndClient(cfg, shared); err != nil {
 		return err
 	}
-	a.config = &rest.Config{Host: cfg.Host, Transport: shared.Transport}
 	cfg.ServerName, cfg.Proxy = apiServerName, noProxy
 	a.direct, err = rest.HTTPClientFor(cfg)
 	return err

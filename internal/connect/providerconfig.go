@@ -29,6 +29,8 @@ type Settings struct {
 	Drain v1alpha1.MachineDrain
 	// ImageFactory is the host of the image factory.
 	ImageFactory string
+	// IntermediateVersions override the patch versions of upgrade paths.
+	IntermediateVersions v1alpha1.IntermediateVersions
 	// KeepsSnapshots is true if an etcd snapshot store is configured.
 	KeepsSnapshots bool
 }
@@ -40,6 +42,8 @@ func settingsOf(s v1alpha1.ProviderConfigSpec) Settings {
 		Drain:          s.Drain,
 		ImageFactory:   cmp.Or(s.ImageFactory, DefaultImageFactory),
 		KeepsSnapshots: s.Snapshots.Exists(),
+
+		IntermediateVersions: s.IntermediateVersions,
 	}
 	if d := s.Timeouts.Request; d != nil && d.Duration > 0 {
 		out.RequestTimeout = d.Duration

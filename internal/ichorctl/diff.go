@@ -5,18 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -41,6 +36,8 @@ func (c *Call) newDiffCommand() *cobra.Command {
 			"For a topology that uses a TalosMachineClass, the output lists the VMs to create, delete and replace. Classes are read like\n" +
 			"ConfigMaps. If the files contain a class, the output includes every topology in the management cluster that uses it. If a\n" +
 			"topology cannot use its class, the output gives the reason and the exit code is 1. With --against, the VM names are estimates.\n\n" +
+			"If the versions need several upgrades, the output lists them. The command then checks the patches against each one, and queries\n" +
+			"the registries for the images.\n\n" +
 			"The command rejects manifests that the schema or the admission webhook would reject. It does not check permissions, machine\n" +
 			"policies or the safety checks for a removal. Removed and added machines are listed first.\n\n" +
 			"Exit codes:\n" +
@@ -74,7 +71,9 @@ func (c *Call) newDiffCommand() *cobra.Command {
 // diffResult returns the error that determines the exit code.
 func diffResult(all []preview.Diff, isStrict, failsOnChange bool) error {
 	isRefused := func(c preview.Change) bool { return c.Effect == preview.Refused }
-	isSuspect := func(d preview.Diff) bool { return len(d.Warnings) > 0 || slices.ContainsFunc(d.Changes, isRefused) }
+	isSuspect := func(d preview.Diff) bool {
+		return len(d.Warnings) > 0 || slices.ContainsFunc(d.Changes, isRefused) || (d.Path != nil && len(d.Path.Missing) > 0)
+	}
 	switch {
 	case slices.ContainsFunc(all, func(d preview.Diff) bool { return len(d.Problems) > 0 }):
 		return errors.New("a topology cannot use its TalosMachineClass")
@@ -84,54 +83,6 @@ func diffResult(all []preview.Diff, isStrict, failsOnChange bool) error {
 		return errDiffers
 	}
 	return nil
-}
-
-// loadManifests adds files to into. It reads the YAML and JSON files of a directory recursively, except hidden ones.
-func (c *Call) loadManifests(ctx context.Context, into *preview.Files, paths []string) error {
-	for _, root := range paths {
-		if root == "-" {
-			if err := into.Load(ctx, "standard input", c.input(ctx)); err != nil {
-				return err
-			}
-			continue
-		}
-		if info, err := os.Stat(root); err == nil && info.IsDir() {
-			root += string(filepath.Separator) // WalkDir follows a symbolic link only with a trailing separator.
-		}
-		err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-			switch {
-			case err != nil:
-				return fmt.Errorf("cannot read the manifests: %w", err)
-			case path != root && entry.IsDir() && strings.HasPrefix(entry.Name(), "."):
-				return fs.SkipDir
-			case entry.IsDir(), path != root && !isManifestName(entry.Name()):
-				return nil
-			}
-			f, err := os.Open(path)
-			if err != nil {
-				return fmt.Errorf("cannot read the manifests: %w", err)
-			}
-			defer func() { _ = f.Close() }() // The file is read-only.
-			return into.Load(ctx, path, f)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return into.ResolveSelectors()
-}
-
-func isManifestName(name string) bool {
-	return !strings.HasPrefix(name, ".") && slices.Contains([]string{".yaml", ".yml", ".json"}, strings.ToLower(filepath.Ext(name)))
-}
-
-// manifestNamespace returns the namespace of manifests that have none. It needs no management cluster.
-func (c *Call) manifestNamespace() (string, error) {
-	ns, _, err := c.flags.ToRawKubeConfigLoader().Namespace()
-	if err != nil && !clientcmd.IsEmptyConfig(err) {
-		return "", fmt.Errorf("cannot determine the namespace: %w", err)
-	}
-	return cmp.Or(ns, metav1.NamespaceDefault), nil
 }
 
 func (c *Call) computeDiffs(ctx context.Context, files, against, only []string) ([]preview.Diff, error) {
@@ -158,8 +109,11 @@ func (c *Call) computeDiffs(ctx context.Context, files, against, only []string) 
 			return nil, err
 		}
 		after.StoredSecrets = func(key client.ObjectKey, s *corev1.Secret) error { return c.kube.Get(ctx, key, s) }
+		after.IntermediateVersions = func(of *v1alpha1.TalosCluster) v1alpha1.IntermediateVersions { return c.intermediateVersions(ctx, of) }
 	}
-	return compareClusters(ctx, after, existing, only)
+	all, err := compareClusters(ctx, after, existing, only)
+	c.checkImages(ctx, pathsOf(all)...)
+	return all, err
 }
 
 // compareClusters returns the diff of each cluster in order, or of the cluster named in only.
@@ -310,6 +264,7 @@ func (p *printer) diffs(all []preview.Diff) string {
 		if len(d.Fields) > 0 {
 			p.wrap("  ", "cluster settings that change: "+strings.Join(d.Fields, ", "))
 		}
+		p.path("  ", d.Path)
 		for _, warning := range d.Warnings {
 			p.wrapAfter("  "+p.colorize(yellow, "warning: "), "    ", warning)
 		}

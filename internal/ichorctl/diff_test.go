@@ -50,3 +50,24 @@ func BenchmarkDiffOf500Machines(b *testing.B) {
 		}
 	}
 }
+
+// TestOfflineDiffKeepsTheForm uses a cluster that was created with Talos 1.13 and runs 1.14. A patch in a Secret makes errors uncertain.
+func TestOfflineDiffKeepsTheForm(t *testing.T) {
+	data, err := os.ReadFile("testdata/topology/before.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	with := func(patch string) string {
+		return strings.Replace(string(data), "v1.13.9", "v1.14.1", 1) +
+			"  configPatches: [{secretKeyRef: {name: a, key: b}}, {scope: ControlPlane, inline: '" + patch + "'}]\n"
+	}
+	before, file := with("cluster: {proxy: {disabled: true}}"), filepath.Join(t.TempDir(), "before.yaml")
+	if err := os.WriteFile(file, []byte(before), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for after, isValid := range map[string]bool{before: true, with("{apiVersion: v1alpha1, kind: KubeProxyConfig, enabled: false}"): false} {
+		if out := run(t, nil, after, "diff", "-f", "-", "--against", file, "--strict"); strings.Contains(out, "(exit code") == isValid {
+			t.Errorf("the manifest is valid: %t, but the output is:\n%s", isValid, out)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/signal"
 	"syscall"
@@ -46,6 +47,8 @@ type Call struct {
 	Clock    clock.WithTicker
 	// Name is the name that the program was invoked with. The help uses it in examples.
 	Name string
+	// Registries is the transport for image registries. If it is nil, no image is checked.
+	Registries http.RoundTripper
 
 	flags *genericclioptions.ConfigFlags
 	// all is the value of --all-namespaces.
@@ -59,7 +62,8 @@ func Main(name string, args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	context.AfterFunc(ctx, stop) // A second Ctrl-C ends the process immediately.
-	return (&Call{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Clock: clock.RealClock{}, Name: name}).Run(ctx, args)
+	c := &Call{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Clock: clock.RealClock{}, Name: name, Registries: http.DefaultTransport}
+	return c.Run(ctx, args)
 }
 
 // Run runs the command in args and returns its exit code.
@@ -102,7 +106,7 @@ func (c *Call) newRootCommand() *cobra.Command {
 	c.flags = genericclioptions.NewConfigFlags(true)
 	c.flags.AddFlags(root.PersistentFlags())
 	root.PersistentFlags().BoolVarP(&c.all, "all-namespaces", "A", false, "Use all namespaces")
-	root.AddCommand(c.newStatusCommand(), c.newDiffCommand(), c.newRenderCommand(), c.newPlanCommand(), c.newUICommand())
+	root.AddCommand(c.newStatusCommand(), c.newDiffCommand(), c.newRenderCommand(), c.newConvertCommand(), c.newPlanCommand(), c.newUICommand())
 	root.AddCommand(
 		c.newApproveCommand(),
 		c.newRemoveCommand(),

@@ -75,10 +75,30 @@ func run(t *testing.T, kube client.WithWatch, types string, args ...string) stri
 	t.Helper()
 	out := &bytes.Buffer{}
 	c := &Call{In: strings.NewReader(types), Out: out, Err: out, Clock: kit.FakeClock(), Name: "ichorctl", kube: kube}
+	c.Registries = fakeRegistries{}
 	if code := c.Run(t.Context(), append(args, "--namespace=metal")); code != exitOK {
 		fmt.Fprintf(out, "(exit code %d)\n", code)
 	}
 	return out.String()
+}
+
+// fakeRegistries has every image, except those with the patch version 99. It denies access to private.example.org.
+type fakeRegistries struct{}
+
+func (fakeRegistries) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	w.Header().Set("Content-Type", "application/vnd.oci.image.index.v1+json")
+	w.Header().Set("Content-Length", "1")
+	w.Header().Set("Docker-Content-Digest", "sha256:"+strings.Repeat("0", 64))
+	switch {
+	case r.URL.Host == "private.example.org":
+		w.WriteHeader(http.StatusForbidden)
+	case strings.HasSuffix(r.URL.Path, ".99"):
+		w.WriteHeader(http.StatusNotFound)
+	}
+	response := w.Result()
+	response.Request = r
+	return response, nil
 }
 
 // TestFieldManager checks the user agent, from which the API server derives the field manager. Flux removes the fields of kubectl-ichor.

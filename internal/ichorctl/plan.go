@@ -19,6 +19,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/removal"
 	"github.com/maesh/provider-ichor/internal/decide/volume"
 	"github.com/maesh/provider-ichor/internal/ichorctl/pins"
+	"github.com/maesh/provider-ichor/internal/ichorctl/preview"
 	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/survey"
@@ -34,6 +35,8 @@ const planExitCodes = `Exit codes:
 type Plan struct {
 	view.Plan
 
+	// Path is nil unless an upgrade needs several steps.
+	Path *preview.Path `json:"path,omitempty"`
 	// Turns lists the batches of machines in processing order.
 	Turns []Batch `json:"turns,omitempty"`
 	// Drain lists the pods that would block a drain now. It is nil if there are none.
@@ -296,6 +299,7 @@ func (p *printer) plan(plan Plan) string {
 	} else {
 		p.linef("%s", p.colorize(green, "Ready"))
 	}
+	p.path("", plan.Path)
 	if len(plan.Turns) > 0 {
 		p.linef("%s", p.colorize(faint, "order"))
 	}

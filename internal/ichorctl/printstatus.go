@@ -177,6 +177,9 @@ func (p *printer) summaryRows(c view.Cluster) [][]cell {
 			text += ", updating: " + strings.Join(r.Changing, ", ")
 		}
 		add("rollout", text)
+		for i, step := range r.Path {
+			add(fmt.Sprintf("step %d", i+1), step+stepState(i+1, r.Step))
+		}
 	}
 	for _, o := range c.Operations {
 		text := strings.Join(strings.Fields(fmt.Sprintf("%s, %s %s %s", o.Name, o.Phase, o.Reason, o.Progress)), " ")

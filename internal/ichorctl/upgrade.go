@@ -19,17 +19,23 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/decide/versionpath"
+	"github.com/maesh/provider-ichor/internal/ichorctl/preview"
+	"github.com/maesh/provider-ichor/internal/ichorctl/view"
 	"github.com/maesh/provider-ichor/internal/spec"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 func (c *Call) newPlanUpgradeCommand() *cobra.Command {
 	to, output := v1alpha1.ClusterVersions{}, ""
 	cmd := &cobra.Command{
-		Use:   "upgrade <cluster> [--talos v1.14.1] [--kubernetes v1.36.0]",
+		Use:   "upgrade <cluster> [--talos v1.14.1] [--kubernetes v1.37.4]",
 		Short: "Plan a Talos or Kubernetes upgrade",
 		Long: "Check whether an upgrade can start now, without making changes.\n\n" +
 			"The command validates the target versions with a server-side dry run, and shows the order of the machines and the steps for\n" +
 			"each machine. Without a version flag, it checks the versions in the current spec.\n\n" +
+			"The command lists the upgrades that lead to the versions, checks the patches against each one, and queries the registries for\n" +
+			"the images.\n\n" +
 			planExitCodes,
 		Example: fmt.Sprintf("  %[1]s plan upgrade prod --talos v1.14.1", c.Name),
 		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeNames(clusters),
@@ -61,8 +67,8 @@ func (c *Call) planUpgrade(ctx context.Context, name string, to v1alpha1.Cluster
 		return Plan{}, fmt.Errorf("cluster %q not found", name)
 	}
 	after := d.Cluster.DeepCopy()
-	versions := &after.Spec.ForProvider.Versions
-	versions.Talos, versions.Kubernetes = cmp.Or(to.Talos, versions.Talos), cmp.Or(to.Kubernetes, versions.Kubernetes)
+	v := &after.Spec.ForProvider.Versions
+	v.Talos, v.Kubernetes = cmp.Or(to.Talos, v.Talos), cmp.Or(to.Kubernetes, v.Kubernetes)
 	err = c.kube.Patch(ctx, after, client.MergeFrom(d.Cluster), client.DryRunAll)
 	if status := kerrors.APIStatus(nil); errors.As(err, &status) && (kerrors.IsInvalid(err) || isWebhookDenial(err)) {
 		return Plan{Verdict: v1alpha1.PlanBlocked, Reason: "NotSupported", Message: formatError(err)}, nil
@@ -70,10 +76,50 @@ func (c *Call) planUpgrade(ctx context.Context, name string, to v1alpha1.Cluster
 	if err != nil {
 		return Plan{}, fmt.Errorf("cannot validate the versions with a dry run: %w", wrapForbidden(err, "patch", cluster, ns))
 	}
-	op := &v1alpha1.TalosOperation{}
-	op.Spec.Kind, op.Spec.ClusterRef.Name = v1alpha1.OperationReboot, name
+	d.Cluster = after
+	path, blocked, err := c.planPath(ctx, d)
+	if err != nil || blocked.Reason != "" {
+		return Plan{Plan: blocked, Path: path}, err
+	}
+	p, err := c.planRollout(ctx, d, to)
+	p.Path = path
+	return p, err
+}
+
+// planPath checks the patches and the images of each step. The plan is zero unless a check fails.
+func (c *Call) planPath(ctx context.Context, d preview.ClusterObjects) (path *preview.Path, blocked view.Plan, err error) {
+	if !versions.Planned(d.Cluster, v1alpha1.IntermediateVersions{}).Exists() {
+		start, target := versions.Running(d.Cluster).Oldest(), versions.Target(d.Cluster)
+		if start = start.AtMost(target); start == target || compat.StepsFrom(start, target, compat.Waypoints{}) == nil {
+			return nil, blocked, nil
+		}
+		d.Cluster = d.Cluster.DeepCopy() // The provider records no path for a single upgrade.
+		single := versionpath.Path{Steps: []compat.Versions{start, target}}
+		meta.AddAnnotations(d.Cluster, map[string]string{v1alpha1.AnnotationPath: versions.Format(single)})
+	}
+	key := client.ObjectKeyFromObject(d.Cluster)
+	if d.ConfigMaps, err = c.getConfigMaps(ctx, key.Namespace, new(preview.Files).ConfigMapNames(key, d)); err != nil {
+		return nil, blocked, err
+	}
+	path, invalid := d.Path(ctx, c.intermediateVersions(ctx, d.Cluster))
+	if invalid != nil {
+		return nil, view.Plan{Verdict: v1alpha1.PlanBlocked, Reason: reasons.PathBlocked, Message: formatError(invalid)}, nil
+	}
+	if c.checkImages(ctx, path); len(path.Missing) > 0 {
+		blocked = view.Plan{
+			Verdict: v1alpha1.PlanBlocked, Reason: reasons.ImageUnavailable, Message: "An image of the upgrade path does not exist",
+			WayOut: "Correct the versions, or set intermediateVersions in the provider config",
+		}
+	}
+	return path, blocked, nil
+}
+
+// planRollout predicts the order and the steps of the machines.
+func (c *Call) planRollout(ctx context.Context, d preview.ClusterObjects, to v1alpha1.ClusterVersions) (Plan, error) {
+	after, op := d.Cluster, &v1alpha1.TalosOperation{}
+	op.Spec.Kind, op.Spec.ClusterRef.Name = v1alpha1.OperationReboot, after.GetName()
 	for _, m := range slices.Sorted(maps.Keys(d.Machines)) {
-		if stop := spec.CheckImage(after, d.Machines[m]); stop != nil && followsUpgrade(d.Machines[m]) {
+		if stop := spec.CheckImage(after, d.Machines[m], versions.Target(after)); stop != nil && followsUpgrade(d.Machines[m]) {
 			return Plan{Verdict: v1alpha1.PlanBlocked, Reason: reasons.ConfigRejected, Message: stop.Error()}, nil
 		}
 		op.Spec.Targets.Machines = append(op.Spec.Targets.Machines, m)

@@ -3,6 +3,7 @@ package spec
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"k8s.io/utils/ptr"
 
@@ -10,13 +11,25 @@ import (
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/imagefactory"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
-// Installer returns the installer of a machine for the desired Talos version. If m is nil or has no installer, that of the cluster applies.
-// factory is the default image factory.
+// Installer returns the installer of a machine for the Talos version in the spec. If m is nil or has no installer, that of the cluster
+// applies. factory is the default image factory.
 func Installer(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) installer.Spec {
-	i := merge(c.Spec.ForProvider.Installer, ownInstaller(m))
-	i.Version, i.DefaultFactory = c.DesiredVersions().Talos, factory
+	return InstallerAt(c, m, factory, versions.Target(c))
+}
+
+// InstallerAt is like Installer while the cluster gets the versions of a step. An image that is tagged with the version in the spec gets
+// the tag of that step.
+func InstallerAt(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string, step compat.Versions) installer.Spec {
+	i, target := merge(c.Spec.ForProvider.Installer, ownInstaller(m)), versions.Target(c)
+	i.Version, i.DefaultFactory = versions.Pinned(step, m).Talos, factory
+	for _, tag := range []string{target.Talos, versions.Pinned(target, m).Talos} {
+		if repository, hasTag := strings.CutSuffix(i.Image, ":"+tag); hasTag {
+			i.Image = repository + ":" + i.Version
+		}
+	}
 	return i
 }
 
@@ -42,14 +55,15 @@ func ObservedImage(m *v1alpha1.TalosMachine) (installer.Running, bool) {
 	return r, at.Image != nil
 }
 
-// CheckImage predicts from the status of a machine why its upgrade to the desired Talos version would stop. The status lacks the
+// CheckImage predicts from the status of a machine why its upgrade to the Talos version of a step would stop. The status lacks the
 // configuration, so the machine can still stop if the result is nil.
-func CheckImage(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) error {
+func CheckImage(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, step compat.Versions) error {
 	running, isObserved := ObservedImage(m)
-	if at := m.Status.AtProvider; !isObserved || at.Image.Patched || !compat.Newer(c.DesiredVersions().Talos, at.TalosVersion) {
+	desired := InstallerAt(c, m, running.Factory, step) // The provider config may name that factory.
+	if at := m.Status.AtProvider; !isObserved || at.Image.Patched || !compat.Newer(desired.Version, at.TalosVersion) {
 		return nil
 	}
-	if _, stop := installer.Select(Installer(c, m, running.Factory), running); stop != nil { // The provider config may name that factory.
+	if _, stop := installer.Select(desired, running); stop != nil {
 		return fmt.Errorf("%s cannot be upgraded, because %w", m.GetName(), stop)
 	}
 	return nil

@@ -4,30 +4,39 @@
 package spec
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // Input returns the configuration input from the two objects, without secrets and patches. factory is the default image factory, which is
 // used if the cluster specifies none.
 func Input(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string) machineconfig.Input {
+	return InputAt(c, m, factory, versions.Target(c))
+}
+
+// InputAt is like Input while the cluster gets the versions of a step.
+func InputAt(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string, step compat.Versions) machineconfig.Input {
 	cluster, machine := c.Spec.ForProvider, m.Spec.ForProvider
 	in := machineconfig.Input{
 		ClusterName:       c.GetName(),
 		Endpoint:          cluster.Endpoint,
-		KubernetesVersion: c.DesiredVersions().Kubernetes,
+		KubernetesVersion: step.Kubernetes,
 		KubeletVersion:    c.GetAnnotations()[v1alpha1.AnnotationKubelets],
-		TalosVersion:      c.DesiredVersions().Talos,
+		TalosVersion:      versions.Pinned(step, m).Talos,
+		ConfigVersion:     string(cluster.ConfigVersion),
 		Role:              string(machine.Role),
 		HasEtcdPeers:      cluster.ControlPlane.Count > 1,
 		HasWorkers:        HasWorkers(c),
 		Hostname:          m.Hostname(),
 		OmitsHostname:     machine.HostnameSource == v1alpha1.HostnameFromPlatform,
 		InstallDisk:       machine.Install.Disk,
-		InstallImage:      Installer(c, m, factory).Default(),
+		InstallImage:      InstallerAt(c, m, factory, step).Default(),
 		CertSANs:          certSANs(cluster.CertSANs, machine.Address),
 		NodeLabels:        selfAssignableLabels(m),
 		RetiredKeys:       cluster.RetiredEncryptionKeys,
@@ -52,10 +61,24 @@ func HasWorkers(c *v1alpha1.TalosCluster) bool {
 // ContractVersion returns the Talos version whose configuration format a cluster uses. It returns an empty string if the cluster uses the
 // format of its current version, or if the format is not known yet.
 func ContractVersion(c *v1alpha1.TalosCluster) string {
-	if ref := c.Spec.ForProvider.SecretsRef; ref != nil && ref.TalosVersion != "" {
-		return v1alpha1.NormalizeVersion(ref.TalosVersion)
+	return cmp.Or(SpecifiedContract(c.Spec.ForProvider), c.Status.AtProvider.BeganWith)
+}
+
+// SpecifiedContract returns the Talos version whose configuration format a spec selects, or an empty string.
+func SpecifiedContract(p v1alpha1.TalosClusterParameters) string {
+	if p.ConfigVersion == "" && p.SecretsRef != nil {
+		return v1alpha1.NormalizeVersion(p.SecretsRef.TalosVersion)
 	}
-	return c.Status.AtProvider.BeganWith
+	return string(p.ConfigVersion)
+}
+
+// ValidatingTalos returns the Talos version that must accept the configuration of a machine now, or an empty string if it is unknown.
+func ValidatingTalos(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) string {
+	running := compat.Oldest(c.Status.AtProvider.Versions.Talos)
+	if pin := versions.Pin(m); compat.Newer(cmp.Or(running, c.DesiredVersions().Talos), pin) {
+		return pin
+	}
+	return running
 }
 
 // certSANs returns the SANs from the spec plus the host at which the provider reaches the machine. Talos includes its own IP addresses,

@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 	clocktesting "k8s.io/utils/clock/testing"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
@@ -66,9 +65,6 @@ func (m *fakeMachine) questions() []string {
 
 // A fakeAccess has machines behind addresses: with their configuration, or blank.
 type fakeAccess struct {
-	// bodies are the responses of the API server behind RESTConfig, by path.
-	bodies map[string]string
-
 	configured, blank map[string]*fakeMachine
 	kube              kubernetes.Interface
 	kubeErr           error
@@ -202,5 +198,3 @@ func node(name, uuid string, change ...func(*corev1.Node)) *corev1.Node {
 	}
 	return n
 }
-
-func (a *fakeAccess) RESTConfig() (*rest.Config, error) { return kit.RESTConfig(a.bodies), a.kubeErr }

@@ -22,6 +22,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/identity"
 	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/talos/address"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // objects holds the resources in the management cluster that belong to one cluster.
@@ -140,6 +141,7 @@ func (o *objects) add(members []*v1alpha1.TalosMachine, claimants ...*v1alpha1.T
 	}
 	o.markDuplicates(o.claims)
 	o.markHostnames()
+	o.setPoolLimits()
 	return o.readFailedChanges()
 }
 
@@ -160,15 +162,16 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 	f.Rollout.UnmetCheck, f.Rollout.Suspended = o.failedCheck, cmp.Or(f.Rollout.Suspended, o.pausedTopology.paused)
 	f.Rollout.PauseUnknown = o.pausedTopology.unreadable
 	if o.cluster != nil {
+		path := versions.Revision(versions.Recorded(o.cluster))
 		for i, m := range o.declared {
 			earlier := &o.machines[i].Previous
 			earlier.Outgrown = earlier.Talos != "" &&
 				compat.CheckTalosUnder(o.cluster.Status.AtProvider.Versions.Kubernetes, earlier.Talos) != nil
 			is, notes := m.Status.AtProvider.Config, o.cluster.GetAnnotations()
 			o.machines[i].Config.WasInSync = is.LastInSync != "" && is.LastInSync == v1alpha1.SpecRevision(
-				o.cluster.GetGeneration(), m.GetGeneration(), notes[v1alpha1.AnnotationKubelets], notes[v1alpha1.AnnotationRotation])
-			if is.Kubelets != notes[v1alpha1.AnnotationKubelets] || is.Rotation != notes[v1alpha1.AnnotationRotation] {
-				o.machines[i].Config.Compared = -1 // The desired kubelet version or CAs may have changed since the comparison.
+				o.cluster.GetGeneration(), m.GetGeneration(), notes[v1alpha1.AnnotationKubelets], notes[v1alpha1.AnnotationRotation], path)
+			if is.Kubelets != notes[v1alpha1.AnnotationKubelets] || is.Rotation != notes[v1alpha1.AnnotationRotation] || is.Path != path {
+				o.machines[i].Config.Compared = -1 // The desired versions or CAs may have changed since the comparison.
 			}
 		}
 		if last, err := o.cluster.LastSnapshot(); err == nil && last != nil { // An unreadable record causes a new snapshot.
@@ -257,7 +260,7 @@ func SetSpecFacts(f *facts.Machine, m *v1alpha1.TalosMachine) {
 	f.RemoveUnreachable = p.Unreachable.Policy == v1alpha1.UnreachableRemoveMember
 	f.AcceptedUnwiped = strings.ToLower(notes[v1alpha1.AnnotationAcceptUnwipedDisk])
 	f.Disposable, f.HasVM = p.Reset.Disposable, notes[topology.AnnotationVM] != ""
-	f.ImageVersion = notes[topology.AnnotationImageVersion]
+	f.ImageVersion, f.PinnedTalos = notes[topology.AnnotationImageVersion], versions.Pin(m)
 	f.Rejoin = strings.ToLower(notes[v1alpha1.AnnotationRejoin])
 }
 
@@ -284,6 +287,7 @@ func factsOf(m *v1alpha1.TalosMachine) (facts.Machine, error) {
 	// After a rollback, the previous version is the newer one. Ignore it, or repeating the operation would upgrade the machine.
 	if at := m.Status.AtProvider; compat.Newer(at.TalosVersion, at.EarlierTalosVersion) {
 		f.Previous.Talos, f.Previous.Etcd = at.EarlierTalosVersion, compat.Etcd(at.EarlierTalosVersion)
+		f.Previous.LacksForm = compat.HasNewerMinor(at.Config.OldestTalos, at.EarlierTalosVersion)
 	}
 	record, err := m.RemovalRecord()
 	if err != nil {

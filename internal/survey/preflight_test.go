@@ -27,7 +27,7 @@ func TestKubernetesUpgrade(t *testing.T) {
 		from, to string
 		pods     []talos.StaticPod
 		worker   talos.Kubelet
-		objects  map[string]string
+		objects  []runtime.Object
 		want     []string
 		asked    bool
 	}{
@@ -59,8 +59,10 @@ func TestKubernetesUpgrade(t *testing.T) {
 		},
 		"Objects": {
 			reason: "Objects that are served no more are lost.", from: "v1.31.4", to: "v1.32.1", pods: apiServer(), asked: true,
-			objects: map[string]string{"/apis/resource.k8s.io/v1alpha3/podschedulingcontexts": `{"kind": "List", "items": [{"kind": "A"}]}`},
-			want: []string{"objects of resource.k8s.io/v1alpha3 podschedulingcontexts still exist (1), but Kubernetes 1.32 no longer serves that " +
+			objects: []runtime.Object{&unstructured.Unstructured{Object: map[string]any{
+				"apiVersion": "resource.k8s.io/v1alpha3", "kind": "PodSchedulingContext", "metadata": map[string]any{"name": "a"},
+			}}},
+			want: []string{"objects of resource.k8s.io/v1alpha3 podschedulingcontexts still exist, but Kubernetes 1.32 no longer serves that " +
 				"API; migrate them to the replacement API, and delete them: kubectl get podschedulingcontexts.v1alpha3.resource.k8s.io -A"},
 		},
 	}
@@ -81,7 +83,7 @@ func TestKubernetesUpgrade(t *testing.T) {
 					"192.0.2.2": {State: kit.State{Kubelet: tc.worker}},
 					"192.0.2.3": {State: kit.State{Kubelet: tc.worker}},
 				},
-				bodies: tc.objects,
+				objects: kit.Objects(runtime.NewScheme(), tc.objects...),
 			}
 			got, err := removedFeatures(t.Context(), a, machines, tc.from, tc.to)
 			if err != nil {

@@ -2,105 +2,134 @@ package survey
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/cosi-project/runtime/pkg/resource"
-	"github.com/cosi-project/runtime/pkg/state"
-	"github.com/siderolabs/go-kubernetes/kubernetes/upgrade"
-	"github.com/siderolabs/talos/pkg/machinery/resources/k8s"
+	"golang.org/x/sync/errgroup"
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
-	"github.com/maesh/provider-ichor/internal/talos"
+	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
-// The upgrade checks come from a Talos library that normally queries the machines and Kubernetes directly. The adapters in this file give
-// it the data that the survey has already read.
-
-// machineComponents holds the arguments of the Kubernetes components on one machine.
-type machineComponents struct {
-	kubelet talos.Kubelet
-	pods    []talos.StaticPod
-}
-
-// componentsByMachine maps machine names to their components.
-type componentsByMachine map[string]machineComponents
-
-// kubeletGatesPrefix is the prefix of the pseudo machine name under which a kubelet's feature gates are checked. The library checks only
-// control plane feature gates, although a kubelet also fails to start with an unknown gate.
-const kubeletGatesPrefix = "kubelet of "
-
-// all returns the sorted machine names.
-func (p componentsByMachine) all() []string { return slices.Sorted(maps.Keys(p)) }
-
-// controlPlanes returns the names of the machines with static pods, and the pseudo names of the kubelets with feature gates.
-func (p componentsByMachine) controlPlanes() []string {
-	var out []string
-	for _, name := range p.all() {
-		if len(p[name].pods) > 0 {
-			out = append(out, name)
-		}
-		if len(kubeletFeatureGates(p[name].kubelet)) > 0 {
-			out = append(out, kubeletGatesPrefix+name)
-		}
+// removedFeatures queries the machines and the Kubernetes API. It returns one sentence for each feature in use that the new version lacks.
+func removedFeatures(ctx context.Context, a Access, machines []facts.Machine, from, to string) ([]string, error) {
+	settings, err := removedSettings(ctx, a, machines, from, to)
+	if err != nil {
+		return nil, err
 	}
-	return out
+	objects, err := removedObjects(ctx, a, from, to)
+	if err != nil {
+		return nil, fmt.Errorf("cannot check for objects that Kubernetes %s no longer serves: %w", compat.Minor(to), err)
+	}
+	return append(objects, settings...), nil
 }
 
-// kubeletFeatureGates returns the feature gates from a kubelet's configuration and arguments.
-func kubeletFeatureGates(k talos.Kubelet) []string {
-	out := slices.Clone(k.FeatureGates)
-	for _, arg := range k.Args {
-		if list, ok := strings.CutPrefix(arg, "--feature-gates="); ok {
-			out = append(out, strings.Split(list, ",")...)
+func removedObjects(ctx context.Context, a Access, from, to string) (found []string, err error) {
+	objects, err := a.Objects()
+	if err != nil {
+		return nil, err
+	}
+	for _, resource := range compat.RemovedResources(from, to) {
+		r, _ := schema.ParseResourceArg(resource)
+		switch list, err := objects.Resource(*r).List(ctx, metav1.ListOptions{Limit: 1}); {
+		case kerrors.IsNotFound(err):
+		case err != nil:
+			return nil, err
+		case len(list.Items) > 0:
+			found = append(found, fmt.Sprintf("objects of %s %s still exist, but Kubernetes %s no longer serves that API; migrate them to "+
+				"the replacement API, and delete them: kubectl get %s -A", r.GroupVersion(), r.Resource, compat.Minor(to), resource))
 		}
 	}
-	return out
+	return found, nil
 }
 
-// stateOf returns the COSI state of one machine. For a pseudo name, it presents the kubelet's feature gates as scheduler arguments.
-func (p componentsByMachine) stateOf(_ context.Context, name string) (state.State, error) {
-	if machine, ok := strings.CutPrefix(name, kubeletGatesPrefix); ok {
-		flag := "--feature-gates=" + strings.Join(kubeletFeatureGates(p[machine].kubelet), ",")
-		return recordedState{components: machineComponents{pods: []talos.StaticPod{{Name: k8s.SchedulerID, Command: []string{flag}}}}}, nil
+// removedSettings returns one message per removed setting, with all machines that use it. Component arguments are rolled out together
+// with the rest of the spec, so the user must restore the old version while removing them.
+func removedSettings(ctx context.Context, a Access, machines []facts.Machine, from, to string) (found []string, err error) {
+	arguments, err := queryArguments(ctx, a, machines)
+	if err != nil {
+		return nil, err
 	}
-	return recordedState{components: p[name]}, nil
-}
-
-// locateItem returns the machine and the component that a finding belongs to.
-func locateItem(i upgrade.ComponentItem) (machine, component string) {
-	if machine, ok := strings.CutPrefix(i.Node, kubeletGatesPrefix); ok {
-		return machine, k8s.KubeletID
+	users := map[[2]string][]string{}
+	for i, m := range machines {
+		for component, args := range arguments[i] {
+			for _, setting := range compat.RemovedSettings(from, to, component, args) {
+				users[[2]string{component, setting}] = append(users[[2]string{component, setting}], m.Name)
+			}
+		}
 	}
-	return i.Node, i.Component
-}
-
-// recordedState is a COSI state that serves the previously read components of a machine.
-type recordedState struct {
-	state.State // Always nil, because the library calls only Get.
-	components  machineComponents
-}
-
-// Get returns a static pod or the kubelet spec.
-func (t recordedState) Get(_ context.Context, of resource.Pointer, _ ...state.GetOption) (resource.Resource, error) {
-	if of.Type() == k8s.KubeletSpecType {
-		r := k8s.NewKubeletSpec(k8s.NamespaceName, k8s.KubeletID)
-		r.TypedSpec().Args = t.components.kubelet.Args
-		return r, nil
+	for _, use := range slices.SortedFunc(maps.Keys(users), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {
+		found = append(found, fmt.Sprintf("%s on %s uses %s, which Kubernetes %s no longer supports; set the Kubernetes "+
+			"version back to %s, remove the setting from the patches, and retry the upgrade when all machines run that configuration",
+			use[0], summarizeNames(users[use]), use[1], compat.Minor(to), from))
 	}
-	i := slices.IndexFunc(t.components.pods, func(p talos.StaticPod) bool { return p.Name == of.ID() })
-	if i < 0 || of.Type() != k8s.StaticPodType {
-		return nil, notFoundError{}
-	}
-	r := k8s.NewStaticPod(k8s.NamespaceName, of.ID())
-	r.TypedSpec().Pod = map[string]any{"spec": map[string]any{"containers": []any{map[string]any{"command": t.components.pods[i].Command}}}}
-	return r, nil
+	return found, nil
 }
 
-// notFoundError reports that a machine does not have a resource, for example because it runs no scheduler.
-type notFoundError struct{}
+// queryArguments reads the arguments of the Kubernetes components on each machine. It returns an error if any machine does not respond.
+func queryArguments(ctx context.Context, a Access, machines []facts.Machine) ([]map[string][]string, error) {
+	results := make([]map[string][]string, len(machines))
+	var g errgroup.Group
+	g.SetLimit(maxConcurrentQueries)
+	for i, m := range machines {
+		g.Go(func() (err error) {
+			ctx, cancel := context.WithTimeout(ctx, machineBudget)
+			defer cancel()
+			if results[i], err = readArguments(ctx, a.Machine(m.Address), m.Role); err != nil {
+				return fmt.Errorf("cannot check %s for settings that the new Kubernetes version no longer supports: %w", m.Name, err)
+			}
+			return nil
+		})
+	}
+	return results, g.Wait()
+}
 
-func (notFoundError) Error() string { return "the resource does not exist on the machine" }
+func readArguments(ctx context.Context, m Machine, role facts.Role) (map[string][]string, error) {
+	kubelet, err := m.Kubelet(ctx)
+	all := map[string][]string{compat.Kubelet: append(slices.Clip(kubelet.Args), "--feature-gates="+strings.Join(kubelet.FeatureGates, ","))}
+	if err != nil || role != facts.ControlPlane {
+		return all, err
+	}
+	pods, err := m.StaticPods(ctx)
+	for _, p := range pods {
+		all[p.Name] = p.Command
+	}
+	if err == nil && len(all[compat.APIServer]) == 0 {
+		err = errors.New("it is not running an API server")
+	}
+	if err == nil {
+		all[compat.Proxy], err = readProxyArguments(ctx, m)
+	}
+	return all, err
+}
 
-// NotFoundError marks the error as a COSI not-found error.
-func (notFoundError) NotFoundError() {}
+// readProxyArguments reads the configuration of a control plane, from which Talos generates the manifest of kube-proxy.
+func readProxyArguments(ctx context.Context, m Machine) ([]string, error) {
+	config, err := m.Config(ctx)
+	if err != nil {
+		return nil, err
+	}
+	active, err := machineconfig.Parse(config.Active)
+	if err != nil {
+		return nil, err
+	}
+	return active.ComponentArguments()[compat.Proxy], nil
+}
+
+// summarizeNames lists up to three machine names and counts the rest.
+func summarizeNames(names []string) string {
+	const most = 3
+	slices.Sort(names)
+	names = slices.Compact(names)
+	if len(names) <= most {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d other machines", strings.Join(names[:most], ", "), len(names)-most)
+}

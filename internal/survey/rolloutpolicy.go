@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/maesh/provider-ichor/apis/phase"
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -24,7 +25,7 @@ func rolloutPolicyOf(c *v1alpha1.TalosCluster, machines []facts.Machine, now tim
 	}
 	r, workers := c.Spec.ForProvider.Rollout, 0
 	for _, m := range machines {
-		if m.Role == facts.Worker && m.Approved && !m.Removed && !m.OutOfService {
+		if isServingWorker(&m) {
 			workers++
 		}
 	}
@@ -36,9 +37,7 @@ func rolloutPolicyOf(c *v1alpha1.TalosCluster, machines []facts.Machine, now tim
 		p.Suspended = v1alpha1.TalosClusterKind + " " + c.GetName()
 	}
 	if r.MaxUnavailable != nil {
-		// Admission rejects invalid values. If one gets through, fall back to one machine at a time, which is always safe.
-		n, _ := intstr.GetScaledValueFromIntOrPercent(r.MaxUnavailable, workers, false)
-		p.MaxConcurrent = max(n, 1)
+		p.MaxConcurrent = scaleLimit(r.MaxUnavailable, workers)
 	}
 	opens, err := spec.NextWindow(r.Windows, now)
 	switch {
@@ -48,6 +47,31 @@ func rolloutPolicyOf(c *v1alpha1.TalosCluster, machines []facts.Machine, now tim
 		p.WindowClosed = "The next window opens at " + opens.UTC().Format(time.RFC3339)
 	}
 	return p
+}
+
+func isServingWorker(m *facts.Machine) bool {
+	return m.Role == facts.Worker && m.Approved && !m.Removed && !m.OutOfService
+}
+
+// scaleLimit treats an invalid value, which admission rejects, as one machine at a time.
+func scaleLimit(limit *intstr.IntOrString, workers int) int {
+	n, _ := intstr.GetScaledValueFromIntOrPercent(limit, workers, false)
+	return max(n, 1)
+}
+
+// setPoolLimits sets the limit of each worker that has its own maxUnavailable.
+func (o *objects) setPoolLimits() {
+	sizes := map[string]int{}
+	for i, m := range o.declared {
+		if isServingWorker(&o.machines[i]) {
+			sizes[m.GetLabels()[topology.LabelPool]]++
+		}
+	}
+	for i, m := range o.declared {
+		if limit := m.Spec.ForProvider.Rollout.MaxUnavailable; limit != nil {
+			o.machines[i].MaxConcurrent = scaleLimit(limit, sizes[m.GetLabels()[topology.LabelPool]])
+		}
+	}
 }
 
 // restrictionsOf returns the changes that a TalosMachine forbids.
@@ -78,6 +102,7 @@ func configOf(m *v1alpha1.TalosMachine) (facts.Config, error) {
 		Pending: slices.Contains([]v1alpha1.ConfigState{
 			v1alpha1.ConfigDrifted, v1alpha1.ConfigTrying, v1alpha1.ConfigReverted, v1alpha1.ConfigStaged, v1alpha1.ConfigNeedsReboot,
 		}, is.State),
+		PathPassed: is.PathCheck.Passed, PathProblem: is.PathCheck.Problem,
 		Rejected: is.Rejected, UnmetCheck: is.UnmetCheck, Stopped: is.Stopped, Warnings: warnedRules(m),
 		LastKeyFailed: m.KeyRecord().Failed && m.Status.AtProvider.Stage != v1alpha1.StageMaintenance,
 		Unknown:       is.State == v1alpha1.ConfigUnknown && !is.Undone,

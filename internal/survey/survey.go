@@ -23,7 +23,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -69,8 +68,6 @@ type Access interface {
 	Kubernetes() (kubernetes.Interface, error)
 	// Objects returns a dynamic client for the Kubernetes API of the cluster.
 	Objects() (dynamic.Interface, error)
-	// RESTConfig returns the configuration of those clients.
-	RESTConfig() (*rest.Config, error)
 	// Drain returns the drain defaults of the ProviderConfig.
 	Drain() v1alpha1.MachineDrain
 	// Ready probes one API server directly.

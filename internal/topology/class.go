@@ -12,10 +12,12 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/machineclass"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // Prefixes of the requirement names for a class, for all its VMs in the namespace, for the VMs of the topology that have its kind, and
@@ -67,6 +69,7 @@ func (in *Input) readClasses(req *fnv1.RunFunctionRequest) {
 		in.Groups = append(in.Groups, g)
 	}
 	in.applyClassDefaults()
+	in.Roster.Spec.Talos = in.imageVersion()
 	in.readReservations(req)
 	for i := range in.Groups {
 		if g := &in.Groups[i]; g.HasImage && in.Roster.Spec.Talos == "" {
@@ -168,7 +171,21 @@ func (in *Input) applyClassDefaults() {
 		in.Spec.Versions = *class.Spec.Versions
 	}
 
-	in.Spec.Network, in.Roster.Spec.Talos = roster.Network(in.Spec, class, in.Cluster.Object), in.Spec.Versions.Normalized().Talos
+	in.Spec.Network = roster.Network(in.Spec, class, in.Cluster.Object)
+}
+
+// imageVersion returns the Talos version for new VMs: that of the current step toward the versions in the spec. After a manual upgrade to
+// another minor version, it is the running one, because an older VM could not join.
+func (in *Input) imageVersion() string {
+	target, c := compat.Versions(in.Spec.Versions.Normalized()), in.Cluster.Object
+	if c == nil {
+		return target.Talos
+	}
+	step, _ := versions.Recorded(c).Step(versions.Running(c), target)
+	if running := compat.Oldest(c.Status.AtProvider.Versions.Talos); compat.HasNewerMinor(running, step.Talos) {
+		return running
+	}
+	return step.Talos
 }
 
 // record returns the record for a new VM of the group.

@@ -306,7 +306,7 @@ func keepForeignMetadata(before, want *unstructured.Unstructured) {
 	}
 
 	for key, value := range before.GetAnnotations() {
-		if key == v1alpha1.AnnotationJoined || key == v1alpha1.AnnotationRemovedMachines ||
+		if key == v1alpha1.AnnotationJoined || key == v1alpha1.AnnotationRemovedMachines || key == v1alpha1.AnnotationPath ||
 			strings.HasPrefix(key, v1alpha1.AnnotationHoldPrefix) {
 			meta.AddAnnotations(want, map[string]string{key: value})
 		}
@@ -324,6 +324,10 @@ func (c *core) tellInfrastructure(o *unstructured.Unstructured, key, value strin
 		put(o, value, "status", key)
 	case "talos":
 		put(o, value, "status", "atProvider", "talosVersion")
+	case "runs":
+		put(o, map[string]any{"talos": []any{value}, "kubernetes": []any{"v1.35.4"}}, "status", "atProvider", "versions")
+	case "path":
+		meta.AddAnnotations(o, map[string]string{v1alpha1.AnnotationPath: strings.ReplaceAll(value, ",", "/v1.35.4 ") + "/v1.35.4"})
 	case "edited-address":
 		put(o, value, "spec", "forProvider", "address")
 	case "unlabeled":
@@ -378,6 +382,8 @@ func declareClasses(spec map[string]any, words []string) []any {
 			return nil
 		case "talos":
 			spec["versions"] = map[string]any{"talos": value, "kubernetes": "v1.35.4"}
+		case "pin":
+			pool["versions"] = map[string]any{"talos": value}
 		case "settings":
 			pool["installer"] = map[string]any{"extensions": []any{"iscsi-tools"}}
 			pool["configPatches"] = []any{map[string]any{"inline": "machine: {nodeLabels: {vm: other}}"}}

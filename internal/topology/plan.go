@@ -15,6 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/planner"
 	"github.com/maesh/provider-ichor/internal/schedule"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // A Plan is the result of the planner, together with the objects that it refers to.
@@ -115,11 +116,11 @@ func (in *Input) observed() planner.Observed {
 	return o
 }
 
-// awaitsReplacement reports whether the provider has checked a machine for an upgrade to the Talos version in the current spec.
+// awaitsReplacement reports whether the provider has checked a machine for an upgrade to the Talos version of the current step.
 func (in *Input) awaitsReplacement(m *Machine) bool {
 	c := in.Cluster.Object
 	return m.Configured.False() && m.Configured.Reason == reasons.AwaitingReplacement && c != nil &&
-		c.Spec.ForProvider.Versions.Normalized().Talos == in.Roster.Spec.Talos &&
+		versions.Step(c).Talos == in.Roster.Spec.Talos && m.Object.Status.AtProvider.Config.Path == versions.Revision(versions.Recorded(c)) &&
 		m.Object.Status.AtProvider.Config.ClusterGeneration == c.GetGeneration()
 }
 

@@ -34,6 +34,8 @@ type renderResult struct {
 	// machine describes a valid configuration. usesAddress is true if a patch has the address of that machine.
 	machine     rules.Machine
 	usesAddress bool
+	// images are those of the remaining steps of an upgrade path.
+	images []string
 }
 
 // render validates the configuration of a machine. If the configuration form of its cluster is unknown, either form is accepted. If
@@ -86,13 +88,13 @@ func (j *Validator) renderAs(
 	if err != nil {
 		return renderResult{err: err}
 	}
-	v := renderResult{err: cmp.Or(spec.CheckVars(c.Spec.ForProvider.Vars), spec.CheckVars(m.Spec.ForProvider.Vars))}
+	v := renderResult{err: cmp.Or(spec.CheckVars(c.Spec.ForProvider.Vars), spec.CheckVars(m.Spec.ForProvider.Vars), checkOwnVersions(c, m))}
 	if v.err != nil {
 		return v
 	}
 	in := spec.Input(c, m, "")
 	// Match the running machines: a cluster keeps its initial configuration form, and older Talos versions do not support newer forms.
-	in.Bundle, in.ContractVersion = bundle.WithHistory(beganWith), compat.Oldest(c.Status.AtProvider.Versions.Talos)
+	in.Bundle, in.ContractVersion = bundle.WithHistory(beganWith), spec.ValidatingTalos(c, m)
 	for _, p := range spec.Patches(c, m) {
 		if v.err = p.CheckSecretVars(); v.err != nil {
 			return v
@@ -122,6 +124,9 @@ func (j *Validator) renderAs(
 	if v.err == nil {
 		v.machine, v.err = spec.Describe(c, m, in, config)
 		v.usesAddress, v.err = spec.UsesAddress(in.Patches), cmp.Or(v.err, checkInstallImage(in, config, spec.Installer(c, m, "")))
+	}
+	if v.err == nil {
+		v.images, v.err = checkPath(c, m, in, j.waypoints)
 	}
 	v.machine.IsPartial = v.err != nil || len(v.skipped)+len(v.notes) > 0
 	return v.withoutUncertainError(definer)
@@ -199,6 +204,8 @@ func (j *Validator) validateUncached(ctx context.Context, c *v1alpha1.TalosClust
 	if c != nil {
 		return j.render(ctx, c, m, "")
 	}
+	m = m.DeepCopy()
+	m.Spec.ForProvider.Versions = v1alpha1.WorkerVersions{} // Only its cluster can show whether they are valid.
 	return j.renderEitherForm(ctx, sampleCluster(), m, "the TalosCluster")
 }
 

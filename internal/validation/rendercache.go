@@ -8,7 +8,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/spec"
 )
 
@@ -55,12 +54,15 @@ func isEquivalentCluster(a, b *v1alpha1.TalosCluster) bool {
 	}
 	x, y := a.Status.AtProvider, b.Status.AtProvider
 	return a.GetName() == b.GetName() && x.BeganWith == y.BeganWith && isFormUnknown(a) == isFormUnknown(b) &&
-		compat.Oldest(x.Versions.Talos) == compat.Oldest(y.Versions.Talos) && spec.HasWorkers(a) == spec.HasWorkers(b) &&
+		equality.Semantic.DeepEqual(x.Versions, y.Versions) && spec.HasWorkers(a) == spec.HasWorkers(b) &&
 		a.GetAnnotations()[v1alpha1.AnnotationKubelets] == b.GetAnnotations()[v1alpha1.AnnotationKubelets] &&
+		a.GetAnnotations()[v1alpha1.AnnotationPath] == b.GetAnnotations()[v1alpha1.AnnotationPath] &&
 		equality.Semantic.DeepEqual(a.Spec.ForProvider, b.Spec.ForProvider)
 }
 
-// isEquivalentMachine is like hasSamePatchInputs, but also compares the Node settings, which a patch can refer to.
+// isEquivalentMachine is like hasSamePatchInputs, but also compares the Node settings, which a patch can refer to, and the images.
 func isEquivalentMachine(a, b *v1alpha1.TalosMachine) bool {
-	return hasSamePatchInputs(a, b) && equality.Semantic.DeepEqual(a.Spec.ForProvider.Node, b.Spec.ForProvider.Node)
+	return hasSamePatchInputs(a, b) && equality.Semantic.DeepEqual(a.Spec.ForProvider.Node, b.Spec.ForProvider.Node) &&
+		a.Status.AtProvider.Schematic == b.Status.AtProvider.Schematic &&
+		equality.Semantic.DeepEqual(a.Status.AtProvider.Image, b.Status.AtProvider.Image)
 }

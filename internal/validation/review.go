@@ -85,6 +85,11 @@ func (classes approvedClasses) stateOf(existing *v1alpha1.TalosCluster, t *topol
 	return s
 }
 
+// DependsOnUnread reports whether a configuration is invalid, unless a patch that was not read corrects it.
+func (j *Validator) DependsOnUnread(ctx context.Context, s State) bool {
+	return slices.ContainsFunc(j.describe(ctx, s), func(d rules.Machine) bool { return d.Invalid != "" })
+}
+
 // describe renders the machines of a state. Machines with the same patches share one rendering.
 func (j *Validator) describe(ctx context.Context, s State) []rules.Machine {
 	switch {

@@ -16,6 +16,7 @@ import (
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/crd"
+	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
@@ -31,8 +32,11 @@ func (j *Validator) Topology(
 		return err
 	}
 	approved := indexApproved(classes)
-	if to := approved.versions(existing, now.Spec).Normalized(); existing != nil && before != nil && before.Spec.Versions.Normalized() != to {
-		if err := checkVersionChange(existing, to, "spec"); err != nil {
+	if existing != nil && before != nil {
+		from, to := roster.Cluster(before.Spec), roster.Cluster(now.Spec)
+		to.Versions = approved.versions(existing, now.Spec)
+		isChanged := from.Versions.Normalized() != to.Versions.Normalized() || spec.SpecifiedContract(from) != spec.SpecifiedContract(to)
+		if err := checkChange(existing, to, "spec"); isChanged && err != nil {
 			return err
 		}
 	}
@@ -138,7 +142,7 @@ func machineOf(c *v1alpha1.TalosCluster, m roster.Machine) *v1alpha1.TalosMachin
 // hasSamePatchInputs reports whether two machines have the same patches, role and install settings. If one renders, the other does too.
 func hasSamePatchInputs(a, b *v1alpha1.TalosMachine) bool {
 	x, y := a.Spec.ForProvider, b.Spec.ForProvider
-	return x.Role == y.Role && hasSameVariables(a, b) && x.HostnameSource == y.HostnameSource &&
+	return x.Role == y.Role && hasSameVariables(a, b) && x.HostnameSource == y.HostnameSource && x.Versions == y.Versions &&
 		equality.Semantic.DeepEqual(x.Installer, y.Installer) && equality.Semantic.DeepEqual(x.Install, y.Install) &&
 		equality.Semantic.DeepEqual(x.ConfigPatches, y.ConfigPatches)
 }

@@ -3,17 +3,13 @@
 package validation
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/compat"
-	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 )
 
 // A Validator renders configurations in the same way as the controllers, but with sample keys, and validates them with the Talos
@@ -22,7 +18,8 @@ type Validator struct {
 	cache      renderCache
 	configMaps ConfigMapLookup
 	// previous renders the state before a change, if that has other ConfigMaps. It may be nil.
-	previous *Validator
+	previous  *Validator
+	waypoints v1alpha1.IntermediateVersions
 }
 
 // A ConfigMapLookup returns a ConfigMap, or nil if it is not available.
@@ -42,12 +39,12 @@ func (j *Validator) Cluster(ctx context.Context, before, c *v1alpha1.TalosCluste
 		if equality.Semantic.DeepEqual(before.Spec.ForProvider, c.Spec.ForProvider) {
 			return nil, nil
 		}
-		if err := checkVersionChange(before, c.DesiredVersions(), "spec.forProvider"); err != nil {
+		if err := checkChange(before, c.Spec.ForProvider, "spec.forProvider"); err != nil {
 			return nil, err
 		}
 	}
 	result := j.validateCluster(ctx, c)
-	return result.warnings(true), result.newError(func() renderResult {
+	return append(result.warnings(true), FormWarnings(before, c.Spec.ForProvider)...), result.newError(func() renderResult {
 		if before == nil {
 			return renderResult{}
 		}
@@ -86,42 +83,6 @@ func IsSpecUnchanged(before, m *v1alpha1.TalosMachine) bool {
 	a, b := before.Spec.ForProvider, m.Spec.ForProvider
 	a.ClusterRef, b.ClusterRef = nil, nil
 	return equality.Semantic.DeepEqual(a, b)
-}
-
-// checkVersionChange rejects a version change that is unsupported from the versions in the cluster status. The controllers repeat this
-// check with the version that each machine runs.
-func checkVersionChange(c *v1alpha1.TalosCluster, to v1alpha1.ClusterVersions, at string) error {
-	from, running := c.DesiredVersions(), c.Status.AtProvider.Versions
-	if c.Status.AtProvider.BootstrappedBy != "" { // The cluster exists, even if no machine has reported its versions yet.
-		if len(running.Talos) == 0 {
-			running.Talos = []string{from.Talos}
-		}
-		if len(running.Kubernetes) == 0 {
-			running.Kubernetes = []string{from.Kubernetes}
-		}
-	}
-	if to.Talos != from.Talos {
-		err := cmp.Or(compat.CheckTalosStep(running.Talos, to.Talos), compat.CheckEtcdStep(running.Talos, to.Talos),
-			compat.CheckTalosUnder(running.Kubernetes, to.Talos))
-		if err != nil {
-			return &machineconfig.FieldError{Field: at + ".versions.talos", Value: to.Talos, Problem: err.Error() + outOfServiceNotice(c)}
-		}
-	}
-	if to.Kubernetes != from.Kubernetes {
-		err := cmp.Or(compat.CheckStep(running.Kubernetes, to.Kubernetes), compat.CheckKubernetesOn(running.Talos, to.Kubernetes))
-		if err != nil {
-			return &machineconfig.FieldError{Field: at + ".versions.kubernetes", Value: to.Kubernetes, Problem: err.Error() + outOfServiceNotice(c)}
-		}
-	}
-	return nil
-}
-
-// outOfServiceNotice names the machines that keep their versions during upgrades, as a message suffix.
-func outOfServiceNotice(c *v1alpha1.TalosCluster) string {
-	if names := c.Status.AtProvider.OutOfService; len(names) > 0 {
-		return ". These machines are not upgraded while they are out of service: " + strings.Join(names, ", ")
-	}
-	return ""
 }
 
 // CheckAddresses rejects an address or a maintenance address that is not a valid address of a single machine.

@@ -60,6 +60,7 @@ func (v *topologyValidator) Handle(ctx context.Context, r admission.Request) adm
 		return toResponse(err).WithWarnings(warnings...)
 	}
 	warnings = append(warnings, topologyReplacements(before, now, classes)...)
+	warnings = append(warnings, validation.FormWarnings(c, roster.Cluster(now.Spec))...)
 	warnings = append(warnings, v.removalWarnings(ctx, before, now)...)
 	warnings = append(
 		warnings,

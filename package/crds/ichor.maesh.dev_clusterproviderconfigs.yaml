@@ -185,6 +185,30 @@ spec:
                     as https://factory.example.org
                   rule: isURL(self) && url(self).getScheme() in ['http', 'https']
                     && !self.contains('@')
+              intermediateVersions:
+                description: |-
+                  IntermediateVersions selects the patch versions through which a cluster passes if its upgrade needs several steps. Default: the
+                  versions that are built into the provider.
+                properties:
+                  kubernetes:
+                    description: Kubernetes lists Kubernetes versions, such as v1.35.4.
+                      At most 16 entries.
+                    items:
+                      pattern: ^v?1[.][0-9]{1,3}[.][0-9]{1,3}$
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  talos:
+                    description: Talos lists Talos versions, such as v1.13.10. At
+                      most 16 entries.
+                    items:
+                      pattern: ^v?1[.][0-9]{1,3}[.][0-9]{1,3}$
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
               machinePolicy:
                 description: |-
                   MachinePolicy restricts which machines may be used. It applies to every TalosMachine, regardless of its providerConfigRef, because

@@ -174,6 +174,30 @@ spec:
                 - message: must be a host with an optional port and path, and without
                     https://, such as factory.talos.dev or registry.example.org:5000/factory
                   rule: self.matches('^(([0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]])(:[0-9]+)?(/[0-9A-Za-z._-]+)*)?$')
+              intermediateVersions:
+                description: |-
+                  IntermediateVersions selects the patch versions through which a cluster passes if its upgrade needs several steps. Default: the
+                  versions that are built into the provider.
+                properties:
+                  kubernetes:
+                    description: Kubernetes lists Kubernetes versions, such as v1.35.4.
+                      At most 16 entries.
+                    items:
+                      pattern: ^v?1[.][0-9]{1,3}[.][0-9]{1,3}$
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  talos:
+                    description: Talos lists Talos versions, such as v1.13.10. At
+                      most 16 entries.
+                    items:
+                      pattern: ^v?1[.][0-9]{1,3}[.][0-9]{1,3}$
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
               snapshots:
                 description: |-
                   Snapshots specifies where etcd snapshots are stored. Set exactly one of s3 and directory. A snapshot contains all Kubernetes API

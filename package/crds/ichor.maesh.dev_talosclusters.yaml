@@ -206,6 +206,16 @@ spec:
                           <= 262144)'
                     maxItems: 64
                     type: array
+                  configVersion:
+                    description: |-
+                      ConfigVersion is the Talos minor version whose configuration form and defaults the machines get, such as v1.14. An upgrade does not
+                      change it. Raise it in a separate edit after the upgrade, with `ichorctl convert`. That reboots every machine. Default:
+                      secretsRef.talosVersion, or the Talos version that the cluster was created with.
+                    maxLength: 16
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must be a Talos minor version, such as v1.14
+                      rule: self.matches('^v1[.][0-9]{1,3}$')
                   controlPlane:
                     description: ControlPlane specifies the size of the control plane.
                       Required.
@@ -690,9 +700,8 @@ spec:
                       talosVersion:
                         description: |-
                           TalosVersion is the Talos version that the cluster was originally created with, such as v1.9.0. The provider generates machine
-                          configurations for that version, so newer defaults do not change the imported machines. Keep it when you upgrade Talos, because a
-                          change can reboot every machine. Default: the version in a file from `ichorctl export`, or else detected from the running
-                          configuration.
+                          configurations for that version, so newer defaults do not change the imported machines. Keep it when you upgrade Talos.
+                          configVersion takes precedence. Default: the version in a file from `ichorctl export`, or else detected from the running configuration.
                         maxLength: 128
                         type: string
                         x-kubernetes-validations:
@@ -757,8 +766,8 @@ spec:
                     properties:
                       kubernetes:
                         description: |-
-                          Kubernetes is the desired Kubernetes version, such as v1.35.4. Upgrade by one minor version at a time. The minor version cannot be
-                          downgraded. Required.
+                          Kubernetes is the desired Kubernetes version, such as v1.35.4. The provider upgrades through each minor version before it. The
+                          minor version cannot be downgraded. Required.
                         maxLength: 128
                         type: string
                         x-kubernetes-validations:
@@ -766,8 +775,8 @@ spec:
                           rule: self.matches('^v?1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
                       talos:
                         description: |-
-                          Talos is the desired Talos version, such as v1.13.9. Upgrade by one minor version at a time. To downgrade, use a TalosOperation of
-                          kind Rollback. Required.
+                          Talos is the desired Talos version, such as v1.13.9. The provider upgrades through each minor version before it. To downgrade,
+                          use a TalosOperation of kind Rollback. Required.
                         maxLength: 128
                         type: string
                         x-kubernetes-validations:
@@ -875,8 +884,8 @@ spec:
                 properties:
                   beganWith:
                     description: |-
-                      BeganWith is the Talos version that the cluster was created with. Machine configurations keep the format of that version, and patches
-                      must match it. It is unset if the desired Talos version uses the same format.
+                      BeganWith is the Talos version that the cluster was created with. Machine configurations keep the format of that version, unless
+                      configVersion selects another one. It is unset if the desired Talos version uses the same format.
                     type: string
                   bootstrappedBy:
                     description: BootstrappedBy is the SMBIOS UUID of the machine
@@ -1102,6 +1111,14 @@ spec:
                           NewerCheckpoint is set while all work is stopped, because the resources of the cluster are older than its machines. To continue, copy it
                           to the annotation ichor.maesh.dev/accept-checkpoint.
                         type: string
+                      path:
+                        description: Path lists the upgrades that lead to the desired
+                          versions, such as Talos v1.14.1. It is set only while more
+                          than one is needed.
+                        items:
+                          type: string
+                        type: array
+                        x-kubernetes-list-type: atomic
                       progress:
                         description: Progress is updated/machines, such as 3/6.
                         type: string
@@ -1111,6 +1128,11 @@ spec:
                           are up to date.
                         format: date-time
                         type: string
+                      step:
+                        description: Step is the number of the current entry of path,
+                          starting at 1. It is unset during the checks that precede
+                          the first entry.
+                        type: integer
                       talos:
                         description: Talos is the desired Talos version, preceded
                           by any other versions that machines still run, such as v1.13.9
@@ -1185,8 +1207,16 @@ spec:
                           type: string
                         type: array
                         x-kubernetes-list-type: set
+                      pinnedTalos:
+                        description: PinnedTalos lists the Talos versions of the workers
+                          that have reached their own versions.talos.
+                        items:
+                          type: string
+                        type: array
+                        x-kubernetes-list-type: set
                       talos:
-                        description: Talos lists the Talos versions.
+                        description: Talos lists the Talos versions of all machines,
+                          except those in pinnedTalos.
                         items:
                           type: string
                         type: array

@@ -420,8 +420,8 @@ spec:
                 properties:
                   kubernetes:
                     description: |-
-                      Kubernetes is the desired Kubernetes version, such as v1.35.4. Upgrade by one minor version at a time. The minor version cannot be
-                      downgraded. Required.
+                      Kubernetes is the desired Kubernetes version, such as v1.35.4. The provider upgrades through each minor version before it. The
+                      minor version cannot be downgraded. Required.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:
@@ -429,8 +429,8 @@ spec:
                       rule: self.matches('^v?1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
                   talos:
                     description: |-
-                      Talos is the desired Talos version, such as v1.13.9. Upgrade by one minor version at a time. To downgrade, use a TalosOperation of
-                      kind Rollback. Required.
+                      Talos is the desired Talos version, such as v1.13.9. The provider upgrades through each minor version before it. To downgrade,
+                      use a TalosOperation of kind Rollback. Required.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:

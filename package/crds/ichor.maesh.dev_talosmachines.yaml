@@ -679,6 +679,24 @@ spec:
                       rule: self == oldSelf
                     - message: must be controlplane or worker
                       rule: self in ['controlplane', 'worker']
+                  rollout:
+                    description: 'Rollout limits how many workers of a pool are updated
+                      at the same time. Default: the limit of the cluster.'
+                    properties:
+                      maxUnavailable:
+                        anyOf:
+                        - type: integer
+                        - type: string
+                        description: |-
+                          MaxUnavailable replaces rollout.maxUnavailable of the cluster: 1 to 1000, or a percentage of the workers in the same pool, such as
+                          10%. A worker starts only while fewer workers of the cluster are being updated. Default: the value of the cluster.
+                        maxLength: 4
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: must be a number from 1 to 1000, or a percentage
+                            such as 10%
+                          rule: 'type(self) == int ? self >= 1 && self <= 1000 : self.matches(''^([1-9][0-9]?|100)%$'')'
+                    type: object
                   unreachable:
                     description: Unreachable configures how a removal handles a machine
                       that is unreachable.
@@ -715,6 +733,18 @@ spec:
                       same name.
                     maxProperties: 64
                     type: object
+                  versions:
+                    description: 'Versions keeps a worker on an earlier Talos version
+                      than its cluster. Default: the version of the cluster.'
+                    properties:
+                      talos:
+                        description: |-
+                          Talos is the newest Talos version that a worker gets, such as v1.13.9. It can be one minor version behind the cluster, and must support
+                          its Kubernetes version. It never downgrades a machine. Default: no limit.
+                        maxLength: 128
+                        pattern: ^v?1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$
+                        type: string
+                    type: object
                 type: object
                 x-kubernetes-validations:
                 - message: one of spec.forProvider.clusterRef and spec.forProvider.clusterSelector
@@ -742,6 +772,9 @@ spec:
                 - message: 'install must be set: either install.disk, such as /dev/sda,
                     or install.diskSelector'
                   rule: has(self.install)
+                - message: versions and rollout can be set only for a worker
+                  rule: '!has(self.role) || self.role == ''worker'' || (!has(self.versions)
+                    && !has(self.rollout))'
               managementPolicies:
                 default:
                 - '*'
@@ -908,6 +941,11 @@ spec:
                           machine ran when it last responded. It is empty if a change
                           was pending.
                         type: string
+                      oldestTalos:
+                        description: |-
+                          OldestTalos is the oldest Talos minor version that can read the form of the running configuration. It is unset for the form before
+                          Talos 1.14.
+                        type: string
                       onlyAPIServer:
                         description: OnlyAPIServer is true if a change waits because
                           no other control plane serves the Kubernetes API. The others
@@ -923,6 +961,28 @@ spec:
                           PatchVersions lists the resource versions of the Secrets and ConfigMaps with which a control plane was last compared. Other machines
                           do not receive an edit of those patches earlier.
                         type: string
+                      path:
+                        description: Path identifies the step of the cluster's upgrade
+                          path at the last comparison. It is empty if the cluster
+                          had no path.
+                        type: string
+                      pathCheck:
+                        description: PathCheck is the result of checking the machine
+                          against the remaining steps of that path.
+                        properties:
+                          passed:
+                            description: Passed is true if the patches are valid for
+                              each step, and the machine has pulled the images.
+                            type: boolean
+                          problem:
+                            description: Problem describes the step that the machine
+                              cannot take.
+                            type: string
+                          pulled:
+                            description: Pulled identifies the path whose images the
+                              machine has pulled.
+                            type: string
+                        type: object
                       pullFailed:
                         description: |-
                           PullFailed is the Kubernetes version or the Talos installer image that the machine has failed to pull. Pending configuration changes

@@ -45,6 +45,12 @@ type TalosTopologySpec struct {
 	// +optional
 	Versions v1alpha1.ClusterVersions `json:"versions,omitzero"`
 
+	// ConfigVersion is the Talos minor version whose configuration form and defaults the machines get, such as v1.14. An upgrade does not
+	// change it. Raise it in a separate edit after the upgrade, with `ichorctl convert`. That reboots every machine. Default:
+	// secretsRef.talosVersion, or the Talos version that the cluster was created with.
+	// +optional
+	ConfigVersion v1alpha1.ConfigVersion `json:"configVersion,omitempty"`
+
 	// ControlPlanes specifies the control plane nodes and their common settings. Required.
 	// +optional
 	ControlPlanes ControlPlanes `json:"controlPlanes"`
@@ -189,7 +195,8 @@ type Pool struct {
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
 	Name string `json:"name"`
 
-	Settings `json:",inline"`
+	Settings               `json:",inline"`
+	v1alpha1.WorkerUpdates `json:",inline"`
 
 	// Replicas is the number of machines to run, from 0 to 512. Machines that are already in the cluster stay in it, and further machines
 	// join in list order. Unused machines remain in maintenance mode. If you reduce replicas, the provider drains and wipes the most

@@ -102,6 +102,7 @@ func (in *Machine) DeepCopy() *Machine {
 func (in *Pool) DeepCopyInto(out *Pool) {
 	*out = *in
 	in.Settings.DeepCopyInto(&out.Settings)
+	in.WorkerUpdates.DeepCopyInto(&out.WorkerUpdates)
 	if in.Replicas != nil {
 		in, out := &in.Replicas, &out.Replicas
 		*out = new(int)

@@ -158,6 +158,8 @@ func (m contextBound) Bootstrap(ctx context.Context) error {
 	return m.API.Bootstrap(ctx)
 }
 
+func (clients) IntermediateVersions() (none v1alpha1.IntermediateVersions) { return none }
+
 func (c clients) Kubernetes() (kubernetes.Interface, error) { return c.w.Access().Kubernetes() }
 
 func (c clients) Objects() (dynamic.Interface, error) { return c.w.Access().Objects() }

@@ -104,6 +104,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	setObservation(c, f, h, approved, lock)
 	recordClusterMetrics(c, h, lock, e.clock.Now())
 	r := rolloutOf(f, c, lock)
+	r.path = e.pathOf(f, c, r.Progress)
 	c.Status.AtProvider.Rollout = r.observation(c, e.clock.Now())
 	c.Status.AtProvider.Rollout.NewerCheckpoint = f.Rollout.RestoreHold
 	r.recordMetrics(c)
@@ -111,13 +112,13 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	e.reportHealth(c, h, withPKIError(e.readiness(f, h, d), p))
 	e.requestManifests(c, r)
 	if c.GetCondition(xpv2.TypeReady).Status != corev1.ConditionTrue || h.voters < approved || approved != f.ApprovedControlPlanes() ||
-		r.Active {
+		r.Active || r.path.Exists() {
 		// Requeue sooner while the cluster is changing, or if the survey is older than the event that triggered this reconcile.
 		e.hints.Set(name(c))
 	}
 	e.pollIfStarting(c, f, approved)
 	unbound := e.observeAccess(ctx, c, f)
-	next := func(ctx context.Context) (task, error) { return e.nextTask(ctx, c, f, p, d, lock) }
+	next := func(ctx context.Context) (task, error) { return e.nextTask(ctx, c, f, p, d, lock, r.path) }
 	if e.todo, err = next(ctx); err != nil {
 		return managed.ExternalObservation{}, err
 	}
@@ -156,6 +157,7 @@ func (e *external) nextTask(
 	p *clusterPKI,
 	d step.Decision,
 	lock *clusterlock.Info,
+	path pathStatus,
 ) (task, error) {
 	credentials, err := e.credentialsTask(ctx, c, f, p)
 	if err != nil {
@@ -188,7 +190,9 @@ func (e *external) nextTask(
 	if credentials != nil {
 		return credentials, nil
 	}
-	tasks := []task{e.firstManifestsTask(c, f), e.labelTask(), e.repairTask(f, restore.NextLost, "wipe of old etcd data", "WipedOldData")}
+	tasks := []task{
+		e.pathTask(c, path), e.firstManifestsTask(c, f), e.labelTask(), e.repairTask(f, restore.NextLost, "wipe of old etcd data", "WipedOldData"),
+	}
 	if lock == nil || lock.Expired { // A restore supervises its own joins.
 		tasks = append(tasks, e.repairTask(f, bootstrap.NextRepair, "etcd join", "RepairedJoin"))
 	}

@@ -144,11 +144,12 @@ func (k *pkiStore) create(ctx context.Context, c *v1alpha1.TalosCluster) (*clust
 // newBundleData returns the bundle for a new PKI Secret, either imported or generated, and records its origin in the annotations of s.
 func (k *pkiStore) newBundleData(ctx context.Context, c *v1alpha1.TalosCluster, s *corev1.Secret) ([]byte, error) {
 	if c.Spec.ForProvider.SecretsRef == nil {
+		contract := cmp.Or(string(c.Spec.ForProvider.ConfigVersion), c.DesiredVersions().Talos)
 		b, err := pki.NewBundle(c.DesiredVersions().Talos)
 		if err != nil {
 			return nil, fmt.Errorf("cannot generate a PKI: %w", err)
 		}
-		s.Annotations[v1alpha1.AnnotationTalosContract] = c.DesiredVersions().Talos
+		s.Annotations[v1alpha1.AnnotationTalosContract] = contract
 		return b.Marshal()
 	}
 	data, err := k.readSource(ctx, c)

@@ -22,14 +22,16 @@ import (
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/conditions"
 	"github.com/maesh/provider-ichor/internal/metrics"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // rolloutStatus holds the inputs of the RolledOut condition and of status.atProvider.rollout.
 type rolloutStatus struct {
 	rollout.Progress
 
-	// newer explains how to update the spec after a manual upgrade, or is empty.
-	newer string
+	path pathStatus
+	// newer explains how to update the spec after a manual upgrade, and unsupported why that is impossible. Both may be empty.
+	newer, unsupported string
 	// awaitsManifests is true if the bootstrap manifests still have to be applied.
 	awaitsManifests bool
 	// took lists the durations of the latest changes, the most recent first.
@@ -40,7 +42,8 @@ type rolloutStatus struct {
 
 func rolloutOf(f facts.Cluster, c *v1alpha1.TalosCluster, lock *clusterlock.Info) rolloutStatus {
 	return rolloutStatus{
-		Progress: progressOf(f, c, lock), took: recentChanges(f), newer: upgrade.ClusterNotice(f, upgrade.Versions(c.DesiredVersions())),
+		Progress: progressOf(f, c, lock), took: recentChanges(f), newer: upgrade.ClusterNotice(f, versions.Target(c)),
+		unsupported:     upgrade.UnsupportedNotice(versions.Running(c)),
 		awaitsManifests: nextManifests(c, f) == upgrade.ApplyManifests && allowsUpdates(c),
 		isNew:           !slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Approved }),
 	}
@@ -53,7 +56,7 @@ func progressOf(f facts.Cluster, c *v1alpha1.TalosCluster, lock *clusterlock.Inf
 			holders = append(holders, facts.MachineID(held.Holder.UID))
 		}
 	}
-	p := rollout.ProgressOf(f, c.GetGeneration(), c.DesiredVersions().Kubernetes, holders...)
+	p := rollout.ProgressOf(f, c.GetGeneration(), versions.Step(c).Kubernetes, holders...)
 	if _, hold := gate.Closed(f, facts.Machine{}, gate.Send); hold != "" { // A hold is reported even if no change is pending.
 		p.Stopped = hold
 	}
@@ -94,9 +97,10 @@ func (r rolloutStatus) observation(c *v1alpha1.TalosCluster, now time.Time) *v1a
 	o := &v1alpha1.RolloutObservation{
 		Machines: r.Total, Updated: r.Updated, Progress: fmt.Sprintf("%d/%d", r.Updated, r.Total), Changing: r.Changing, Failed: r.Failed,
 		Took: r.took, Talos: formatVersions(runs.Talos, desired.Talos), Kubernetes: formatVersions(runs.Kubernetes, desired.Kubernetes),
+		Path: r.path.Describe(), Step: r.path.Current,
 	}
 	switch {
-	case r.Updated == r.Total:
+	case r.Updated == r.Total && !r.path.Exists():
 	case before != nil && before.Since != nil:
 		o.Since = before.Since
 	default:
@@ -113,7 +117,7 @@ func (r rolloutStatus) recordMetrics(c *v1alpha1.TalosCluster) {
 }
 
 func (r rolloutStatus) condition() xpv2.Condition {
-	progress := fmt.Sprintf("%d of %d machines are up to date", r.Updated, r.Total)
+	progress := r.path.position() + fmt.Sprintf("%d of %d machines are up to date", r.Updated, r.Total)
 	switch {
 	case len(r.Failed) > 0:
 		others := ""
@@ -124,19 +128,36 @@ func (r rolloutStatus) condition() xpv2.Condition {
 			"not applied to other machines. See the ConfigApplied condition of that TalosMachine%s", progress, r.Failure, others))
 	case r.Stopped != "":
 		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.RolloutStopped, progress+". "+r.Stopped)
+	case r.unsupported != "":
+		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.UnsupportedVersion, r.unsupported+". "+progress)
+	case r.path.checks.Problem != "":
+		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.PathBlocked, progress+". "+r.path.checks.Problem)
 	case r.isNew:
 		progress = "No machine is approved yet"
-	case r.Updated == r.Total && r.newer != "":
-		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.VersionDiffers, r.newer)
-	case r.Updated == r.Total && r.awaitsManifests:
-		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.UpdatingManifests,
-			progress+", but CoreDNS and kube-proxy are not. The condition ManifestsApplied has the details")
 	case r.Updated == r.Total:
-		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionTrue, reasons.AllUpdated, progress)
+		return r.updatedCondition(progress)
 	case r.Waits != "":
 		progress += ". " + r.Waits
 	case len(r.Changing) > 0:
 		progress += ". Updating: " + strings.Join(r.Changing, ", ")
+	}
+	return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.RollingOut, progress)
+}
+
+// updatedCondition returns the condition of a cluster whose machines all run the current step.
+func (r rolloutStatus) updatedCondition(progress string) xpv2.Condition {
+	switch {
+	case r.newer != "":
+		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.VersionDiffers, r.newer)
+	case r.awaitsManifests:
+		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.UpdatingManifests,
+			progress+", but CoreDNS and kube-proxy are not. The condition ManifestsApplied has the details")
+	case !r.path.Exists():
+		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionTrue, reasons.AllUpdated, progress)
+	case r.path.checks.Pending != "":
+		progress += ". " + r.path.checks.Pending + " is checking its patches and pulling the images for the remaining steps"
+	case r.Waits != "":
+		progress += ". " + r.Waits
 	}
 	return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.RollingOut, progress)
 }

@@ -37,7 +37,7 @@ func setObservation(c *v1alpha1.TalosCluster, f facts.Cluster, h etcdHealth, app
 		HealthyVoters: intstr.FromInt(h.healthy),
 	}
 	o.Etcd = v1alpha1.EtcdObservation{Leader: h.leader, Term: h.term, Members: h.members, UnconfirmedSince: h.unconfirmedSince}
-	o.Versions.Talos, o.Versions.Kubernetes = upgrade.Observed(f.Machines, o.Versions.Kubernetes)
+	o.Versions = v1alpha1.ObservedVersions(upgrade.Observed(f.Machines, o.Versions.Kubernetes))
 	o.Snapshot, _ = c.LastSnapshot() // The next snapshot replaces an unreadable record.
 	o.Removal, o.OutOfService = nil, nil
 	for i := range f.Machines {

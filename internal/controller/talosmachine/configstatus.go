@@ -17,18 +17,23 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 func (e *external) setDriftStatus(mg *v1alpha1.TalosMachine) {
 	c, annotations := &mg.Status.AtProvider.Config, e.cluster.GetAnnotations()
-	if c.ClusterGeneration = e.cluster.GetGeneration(); e.observed.drift.AwaitsMemory {
+	if c.ClusterGeneration = e.cluster.GetGeneration(); e.observed.drift.AwaitsMemory || versions.AwaitsPath(e.cluster) {
 		c.ClusterGeneration = 0 // The machine was not compared, so the rollout must not count it as up to date.
 	}
 	c.Kubelets, c.Rotation = annotations[v1alpha1.AnnotationKubelets], annotations[v1alpha1.AnnotationRotation]
+	e.setPathStatus(mg)
 	c.PatchVersions, c.LastInSync = string(e.observed.drift.Config.PatchVersions), ""
 	c.Origin = cmp.Or(e.observed.drift.Origin, c.Origin)
 	if contract, known := e.observed.drift.Contract.Get(); known {
 		c.Contract = contract
+	}
+	if oldest, known := e.observed.drift.OldestTalos.Get(); known {
+		c.OldestTalos = oldest
 	}
 	if diff, known := e.observed.drift.Diff.Get(); known {
 		last := e.observed.drift.Config.Last

@@ -107,6 +107,8 @@ func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (_ man
 		err = e.run(ctx, mg, e.newWork(mg, purposeRejoin), rejoinWorkflow{e, mg})
 	case actionPullImages:
 		err = e.pullImages(ctx, mg)
+	case actionPullPathImages:
+		err = e.pullPathImages(ctx, mg)
 	case actionReconfigure:
 		err = e.reconfigure(ctx, mg)
 	case actionRecordKeys:

@@ -14,7 +14,9 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/kube/conditions"
+	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // pullImages pulls the images of a Kubernetes upgrade in the background. No machine is upgraded before all machines have them.
@@ -27,7 +29,7 @@ func (e *external) pullImages(ctx context.Context, mg *v1alpha1.TalosMachine) er
 		e.requeueSoon(mg)
 	default:
 		status.SetCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionFalse, reasons.Upgrading, "The machine is pulling the images for "+
-			"Kubernetes "+e.cluster.DesiredVersions().Kubernetes+". The upgrade starts when all machines have them")
+			"Kubernetes "+versions.Step(e.cluster).Kubernetes+". The upgrade starts when all machines have them")
 		e.requeueAfterWait(mg)
 	}
 	return err
@@ -35,22 +37,21 @@ func (e *external) pullImages(ctx context.Context, mg *v1alpha1.TalosMachine) er
 
 // fetchImages advances the pull of the Kubernetes images, and records its result in the status.
 func (e *external) fetchImages(ctx context.Context, mg *v1alpha1.TalosMachine) (done bool, err error) {
-	version, config := e.cluster.DesiredVersions().Kubernetes, &mg.Status.AtProvider.Config
-	images := act.Images{For: "Kubernetes " + version, Pods: e.observed.drift.Images.Pods, System: e.observed.drift.Images.System}
-	t := act.Target{
-		ID:              idOf(mg),
-		Name:            mg.GetName(),
-		Namespace:       mg.GetNamespace(),
-		UUID:            mg.PinnedUUID(),
-		HardwareAddress: mg.PinnedHardwareAddress(),
-	}
-	switch done, err = e.actor.FetchImages(ctx, t, e.clients, mg.Spec.ForProvider.Address, images); {
+	version, config := versions.Step(e.cluster).Kubernetes, &mg.Status.AtProvider.Config
+	switch done, err = e.fetch(ctx, mg, "Kubernetes "+version, *e.observed.drift.Images); {
 	case done:
 		config.Images, config.PullFailed = version, ""
 	case errors.As(err, new(*act.PullError)):
 		config.PullFailed = version
 	}
 	return done, e.observed.drift.Screen.HideError(err)
+}
+
+func (e *external) fetch(ctx context.Context, mg *v1alpha1.TalosMachine, purpose string, i spec.Images) (done bool, err error) {
+	t := act.Target{
+		ID: idOf(mg), Name: mg.GetName(), Namespace: mg.GetNamespace(), UUID: mg.PinnedUUID(), HardwareAddress: mg.PinnedHardwareAddress(),
+	}
+	return e.actor.FetchImages(ctx, t, e.clients, mg.Spec.ForProvider.Address, act.Images{For: purpose, Pods: i.Pods, System: i.System})
 }
 
 // setInstallerPullStatus records that the installer of a Talos upgrade could not be pulled, until a later step has succeeded.
@@ -67,14 +68,14 @@ func (v configWorkflow) setInstallerPullStatus(o step.Outcome) {
 // Talos version.
 func (e *external) retryInstallerPull(mg *v1alpha1.TalosMachine) {
 	if config := &mg.Status.AtProvider.Config; !e.observed.drift.Config.IsUpgrade() &&
-		config.PullFailed != e.cluster.DesiredVersions().Kubernetes {
+		config.PullFailed != versions.Step(e.cluster).Kubernetes {
 		config.PullFailed = ""
 	}
 }
 
 // failedPull describes the failed pull that defers the Kubernetes upgrade of the machine, if any. f has all machines with a failed pull.
 func (e *external) failedPull(f facts.Cluster, mg *v1alpha1.TalosMachine) string {
-	desired := e.cluster.DesiredVersions().Kubernetes
+	desired := versions.Step(e.cluster).Kubernetes
 	notice := upgrade.FailedPullNotice(f, idOf(mg), desired, e.cluster.GetAnnotations()[v1alpha1.AnnotationKubelets])
 	config, _ := e.observed.Config.Get()
 	if running, err := machineconfig.Parse(config.Active); err != nil || !upgrade.IsKubeletOutdated(running.KubeletVersion(), desired) {

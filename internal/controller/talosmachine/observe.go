@@ -36,6 +36,7 @@ const (
 	actionCorrectInstall
 	actionRejoin
 	actionPullImages
+	actionPullPathImages
 	actionReconfigure
 	// actionRecordKeys records that the failure of the last key of STATE has started or ended.
 	actionRecordKeys
@@ -314,7 +315,7 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 	e.watches.Machines.SetNodeObserved(mg.GetUID(), known)
 	status.SetCordoned(mg, step.Outcome{Observed: f})
 	if held, _ := gate.Closed(f, m, gate.Step); held != "" {
-		o.drift.Images = nil
+		o.drift.Images, o.drift.Path.Images = nil, nil
 	}
 	config := o.drift.Config
 	o.cordoned = mg.Status.AtProvider.Cordoned
@@ -333,6 +334,7 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 	if o.action, o.hasKeyFailure = o.nextChange(), config.HasKeyFailure(recorded); o.hasKeyFailure != recorded {
 		o.action = actionRecordKeys
 	}
+	e.observePath(mg)
 	return nil
 }
 

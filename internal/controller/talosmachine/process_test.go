@@ -251,6 +251,8 @@ func (clusterClients) Watch(_ context.Context, _ string, _ func(talos.StateDiges
 
 func (d clusterClients) Drain() v1alpha1.MachineDrain { return d.b.site }
 
+func (clusterClients) IntermediateVersions() (none v1alpha1.IntermediateVersions) { return none }
+
 func (d clusterClients) ImageFactory() string { return "factory.example.org" }
 
 func (d clusterClients) KeepsSnapshots() bool { return d.b.saves }

@@ -11,6 +11,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/disruption"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 const purposeConfig = "new configuration"
@@ -42,7 +43,7 @@ func (e *external) reconfigure(ctx context.Context, mg *v1alpha1.TalosMachine) e
 	}
 	if c.IsUpgrade() {
 		// The spec can change while the lock is held, so every reconcile registers the schematic. An error must not stop a change in progress.
-		version := e.cluster.DesiredVersions().Talos
+		version := versions.Pinned(versions.Step(e.cluster), mg).Talos
 		if err := e.registerSchematic(ctx, mg, version); err != nil && !e.observed.locked && !c.Last.Phase.IsOpen() {
 			markError(mg, err)
 			return err
@@ -106,5 +107,6 @@ func (v configWorkflow) Admit(ctx context.Context) (maxConcurrent int, err error
 	if err != nil {
 		return 0, fmt.Errorf("cannot read the machines of the cluster: %w", err)
 	}
-	return min(v.observed.maxConcurrent, max(f.Rollout.MaxConcurrent, 1)), checkUniqueHostname(v.mg, f)
+	m, _ := f.Machine(idOf(v.mg))
+	return min(v.observed.maxConcurrent, f.Rollout.MaxConcurrentFor(m)), checkUniqueHostname(v.mg, f)
 }

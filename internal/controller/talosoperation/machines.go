@@ -62,7 +62,7 @@ func (p *reconcileState) advance(ctx context.Context, f facts.Cluster, next, sta
 	if p.request.Down == step.Install && len(next) > 0 {
 		return p.reinstall(ctx, next[0])
 	}
-	return p.runAll(ctx, next, operation.MaxConcurrent(f, p.request))
+	return p.runAll(ctx, f, next)
 }
 
 // succeed ends an operation that has finished with every machine.
@@ -210,12 +210,13 @@ func (p *reconcileState) failDeletedMachines(machines []v1alpha1.TalosMachine) {
 }
 
 // runAll advances the given machines by one step. maxConcurrent limits how many workers of the cluster are disrupted at once.
-func (p *reconcileState) runAll(ctx context.Context, next []facts.MachineID, maxConcurrent int) (reconcile.Result, error) {
+func (p *reconcileState) runAll(ctx context.Context, f facts.Cluster, next []facts.MachineID) (reconcile.Result, error) {
 	if len(next) == 0 {
 		return reconcile.Result{RequeueAfter: p.wait}, nil
 	}
 	clients, connectErr := p.open(ctx, p.cluster, false)
 	var reports []report
+	maxConcurrent := operation.MaxConcurrent(f, p.request)
 	for _, id := range next {
 		mg := p.machines[id]
 		w := disruption.Work{
@@ -223,7 +224,8 @@ func (p *reconcileState) runAll(ctx context.Context, next []facts.MachineID, max
 			Object: mg,
 		}
 		if mg.Spec.ForProvider.Role == v1alpha1.RoleWorker {
-			w.MaxConcurrent, w.By.Part = maxConcurrent, types.UID(id)
+			m, _ := f.Machine(id)
+			w.MaxConcurrent, w.By.Part = maxConcurrent(m), types.UID(id)
 		}
 		if connectErr == nil {
 			w.Clients, w.Drain = clients, eviction.OptionsOf(mg.Spec.ForProvider.Drain, clients.Drain())

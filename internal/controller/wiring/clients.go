@@ -28,6 +28,8 @@ type Clients interface {
 	Drain() v1alpha1.MachineDrain
 	// ImageFactory returns the default image factory host.
 	ImageFactory() string
+	// IntermediateVersions returns the patch versions for upgrade paths.
+	IntermediateVersions() v1alpha1.IntermediateVersions
 	// KeepsSnapshots reports whether a snapshot store is configured.
 	KeepsSnapshots() bool
 }
@@ -60,6 +62,10 @@ func (c clients) Machine(address string) act.Machine { return c.Access.Machine(a
 func (c clients) Drain() v1alpha1.MachineDrain       { return c.Settings.Drain }
 func (c clients) ImageFactory() string               { return c.Settings.ImageFactory }
 func (c clients) KeepsSnapshots() bool               { return c.Settings.KeepsSnapshots }
+
+func (c clients) IntermediateVersions() v1alpha1.IntermediateVersions {
+	return c.Settings.IntermediateVersions
+}
 
 func (c clients) Session(address string) act.Session { return c.Access.Machine(address).Session() }
 

@@ -3,6 +3,7 @@
 package facts
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -140,6 +141,11 @@ type RolloutPolicy struct {
 	AlwaysPowerCycles, NeverPowerCycles bool
 }
 
+// MaxConcurrentFor returns how many workers may be in progress when a machine starts, including that machine.
+func (p RolloutPolicy) MaxConcurrentFor(m Machine) int {
+	return max(cmp.Or(m.MaxConcurrent, p.MaxConcurrent), 1)
+}
+
 // A Config is the result of the last comparison between the running and the desired configuration of a machine.
 type Config struct {
 	// Rejected is true if the desired configuration is invalid or refused. The other fields may then describe an earlier spec.
@@ -196,6 +202,9 @@ type Config struct {
 	Unreachable bool
 	// Contract is the Talos version for which the configuration was generated. It is empty if it was not determined.
 	Contract string
+	// PathPassed is true if the machine can take the remaining steps of the upgrade path. PathProblem is why it cannot, or empty.
+	PathPassed  bool
+	PathProblem string
 	// WasInSync is true if the machine is unreachable, and ran the current spec when it last responded.
 	WasInSync bool
 	// Frozen is true if the TalosMachine is paused, is out of service or does not allow updates.

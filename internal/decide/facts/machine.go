@@ -82,6 +82,9 @@ type Declared struct {
 	Disposable bool
 	// ImageVersion is the Talos version that its VM was created with, if a new VM replaces it for any other version. Otherwise it is empty.
 	ImageVersion string
+	// PinnedTalos is the newest Talos version that a worker may get, or empty. MaxConcurrent replaces that of the cluster, unless it is zero.
+	PinnedTalos   string
+	MaxConcurrent int
 	// HasVM is true if a topology has created the machine as a VM, which it deletes after the TalosMachine.
 	HasVM bool
 }
@@ -110,10 +113,10 @@ type Recorded struct {
 	// the admission webhook, which cannot query etcd.
 	NonVoting bool
 	// Previous holds the Talos version from before the last upgrade and its etcd minor version. Both are empty if unknown. Outgrown is true
-	// if that Talos version does not support the Kubernetes version of the cluster.
+	// if that Talos version does not support the Kubernetes version of the cluster, and LacksForm if it cannot read the configuration.
 	Previous struct {
-		Talos, Etcd string
-		Outgrown    bool
+		Talos, Etcd         string
+		Outgrown, LacksForm bool
 	}
 	// LastVersion is the last observed Talos version, or empty. Before the installation, it is that of the boot medium.
 	LastVersion string

@@ -26,7 +26,8 @@ const (
 	serviceAdvice = "Check talosctl services and talosctl dmesg for that machine, and correct the cause"
 )
 
-const failedInstaller = "runs from its boot medium, because its installer has failed after the partitioning. "
+// Talos also skips the reboot after a complete installation, if its volumes then take more than a minute, as with slow encryption.
+const failedInstaller = "runs from its boot medium, because its installation has failed or timed out after the partitioning. "
 
 // phases holds the description of each phase, its time limit (zero for none), and the advice after that limit.
 var phases = map[facts.InstallPhase]struct {

@@ -284,7 +284,8 @@ func Next(f facts.Cluster, o Operation) []facts.MachineID {
 		return nil
 	}
 	n, limit := 1, MaxConcurrent(f, o)
-	for n < len(left) && left[0].Role == facts.Worker && left[n].Role == facts.Worker && (n < limit || o.Turns[left[n].ID].BootID != "") {
+	for n < len(left) && left[0].Role == facts.Worker && left[n].Role == facts.Worker &&
+		(n < limit(left[n]) || o.Turns[left[n].ID].BootID != "") {
 		n++
 	}
 	var next []facts.MachineID
@@ -294,14 +295,14 @@ func Next(f facts.Cluster, o Operation) []facts.MachineID {
 	return next
 }
 
-// MaxConcurrent returns how many workers may be in progress at the same time. It is 1 until one worker has finished, so that an operation
-// that breaks a worker does not reach a second one.
-func MaxConcurrent(f facts.Cluster, o Operation) int {
+// MaxConcurrent returns how many workers may be in progress when a given one starts. It is 1 until one worker has finished, so that an
+// operation that breaks a worker does not reach a second one.
+func MaxConcurrent(f facts.Cluster, o Operation) func(facts.Machine) int {
 	proven := slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Role == facts.Worker && o.Turns[m.ID].Done })
 	if !proven || o.Down == step.Install {
-		return 1
+		return func(facts.Machine) int { return 1 }
 	}
-	return max(f.Rollout.MaxConcurrent, 1)
+	return f.Rollout.MaxConcurrentFor
 }
 
 // remaining returns the unfinished machines in processing order.

@@ -141,6 +141,8 @@ type Group struct {
 	Domains, Addresses []string
 	// HasImage is true if the VMs depend on the Talos version. ReplacesOnUpgrade is true if they are not upgraded in place.
 	HasImage, ReplacesOnUpgrade bool
+	// PinnedTalos is the newest Talos version that the VMs of a pool may get, or is empty.
+	PinnedTalos string
 	// Refusal is the error with which the API server has recently refused a new VM, or is empty.
 	Refusal string
 	// Measure returns the estimated size of a new VM, or the error of its template. It must be a pure function, and may be nil.

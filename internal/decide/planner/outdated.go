@@ -23,16 +23,19 @@ func (p *planning) markOutdated() {
 // isSuperseded reports whether a new VM takes the place of the Talos upgrade of a machine. The provider reports a machine only while all
 // checks of the upgrade pass. A replacement that has started can fail those checks, so it is recorded.
 func (p *planning) isSuperseded(m *Instance) bool {
-	return m.VM != nil && m.IsUsable() && m.Group.ReplacesOnUpgrade && m.TalosVersion != p.Talos &&
-		(m.history.SupersededBy == p.Talos || (m.Machine != nil && m.Machine.AwaitsReplacement))
+	return m.VM != nil && m.IsUsable() && m.Group.ReplacesOnUpgrade && m.TalosVersion != p.talosOf(m.Group) &&
+		(m.history.SupersededBy == p.talosOf(m.Group) || (m.Machine != nil && m.Machine.AwaitsReplacement))
 }
+
+// talosOf returns the Talos version that the machines of a group get.
+func (p *planning) talosOf(g *Group) string { return compat.AtMost(p.Talos, g.PinnedTalos) }
 
 // imageVersion returns the Talos version for the new VMs of a group. A worker with an older version would take no pods until its upgrade.
 func (p *planning) imageVersion(g *Group) string {
 	if g.Role == ControlPlane {
 		return p.etcdImageVersion
 	}
-	return p.Talos
+	return p.talosOf(g)
 }
 
 // selectEtcdImageVersion returns the version of the control planes until the upgrade of one has passed its checks. Any other replacement
@@ -57,7 +60,7 @@ func (p *planning) trackSupersession(m *Instance) {
 	case !m.IsUsable():
 		m.Next.SupersededBy = m.history.SupersededBy
 	case m.isSuperseded && (m.Unwanted || len(p.wanted(m.Group)) > p.desiredVMs(m.Group)):
-		m.Next.SupersededBy = p.Talos
+		m.Next.SupersededBy = p.talosOf(m.Group)
 	}
 }
 

@@ -58,7 +58,7 @@ func MaxConcurrent(f facts.Cluster, m facts.Machine, change string) int {
 	if m.Role != facts.Worker || !isProven(f, m, change) {
 		return 0
 	}
-	return max(f.Rollout.MaxConcurrent, 1)
+	return f.Rollout.MaxConcurrentFor(m)
 }
 
 // isProven reports whether another worker is healthy with the same change. A worker whose Node was not Ready before the change is no

@@ -153,3 +153,10 @@ func TestOnlyNewMachinesShareToleratedMistake(t *testing.T) {
 		t.Errorf("Check(): got %v, want %v", got, want)
 	}
 }
+
+func TestNewBootProblems(t *testing.T) {
+	s := facts.Settings{Unusable: []facts.UnusableSetting{{Problem: "always"}, {Problem: "later", Since: "v1.14.0"}}}
+	if got := NewBootProblems(s, "v1.13.9", "v1.14.1"); !slices.Equal(got, []string{"later"}) {
+		t.Errorf("got %q, want only the problem that the upgrade adds", got)
+	}
+}

@@ -34,6 +34,11 @@ func CorrectsBoot(running, desired facts.Settings, version string) bool {
 	return len(without(bootProblems(running, version), bootProblems(desired, version))) > 0
 }
 
+// NewBootProblems describes the settings that one Talos version can use, and a later one cannot.
+func NewBootProblems(s facts.Settings, from, to string) []string {
+	return without(bootProblems(s, to), bootProblems(s, from))
+}
+
 func (m Machine) bootVersion() string { return cmp.Or(m.BootVersion, m.TalosVersion) }
 
 func describeBoot(version string, problems []string) string {

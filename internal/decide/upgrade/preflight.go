@@ -36,7 +36,7 @@ type Findings struct {
 
 // PreflightFor returns the checks for a machine, or false if it is not about to start an upgrade. changesSchematic is true if the
 // schematic in the spec differs from that of the machine. running lists the Kubernetes versions in the cluster status.
-func PreflightFor(f facts.Cluster, m facts.Machine, desired Versions, changesSchematic bool, running []string) (Preflight, bool) {
+func PreflightFor(f facts.Cluster, m facts.Machine, desired compat.Versions, changesSchematic bool, running []string) (Preflight, bool) {
 	p := Preflight{From: kubernetesVersion(m, running), To: desired.Kubernetes}
 	kubernetes, talos := compat.Newer(p.To, p.From), changesSchematic || compat.Newer(desired.Talos, m.LastVersion)
 	if !m.Approved || m.Deleting || m.Removed || m.Config.Unverified || (!kubernetes && !talos) {

@@ -21,6 +21,8 @@ type Talos struct {
 	// Running and Desired are Talos versions.
 	Running facts.Known[string]
 	Desired string
+	// IsPinned is true if Desired is the own version of a worker.
+	IsPinned bool
 	// Schematic is the image schematic of the machine. DesiredSchematic is empty if the spec accepts any.
 	Schematic        facts.Known[string]
 	DesiredSchematic string

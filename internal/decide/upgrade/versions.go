@@ -11,12 +11,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/rollout"
 )
 
-// Versions are the Talos and Kubernetes versions of a spec.
-type Versions struct{ Talos, Kubernetes string }
-
 // Observed returns the distinct versions that the machines run, sorted.
 // A machine that is out of service and has lost its Node counts with the oldest of the previous Kubernetes versions.
-func Observed(machines []facts.Machine, previous []string) (talos, kubernetes []string) {
+func Observed(machines []facts.Machine, previous []string) compat.Running {
+	var talos, pinned, kubernetes []string
 	for _, m := range machines {
 		node, _ := m.Node.Get()
 		if node.KubeletVersion != "" {
@@ -27,13 +25,20 @@ func Observed(machines []facts.Machine, previous []string) (talos, kubernetes []
 		if m.Config.APIServer != "" && m.IsApprovedControlPlane() { // The API server is upgraded first, and an older one may not read its data.
 			kubernetes = append(kubernetes, m.Config.APIServer)
 		}
-		if version := talosVersion(m, node); version != "" {
+		switch version := talosVersion(m, node); {
+		case version == "":
+		case m.PinnedTalos != "" && !compat.Newer(m.PinnedTalos, version):
+			pinned = append(pinned, version)
+		default:
 			talos = append(talos, version)
 		}
 	}
-	slices.Sort(talos)
-	slices.Sort(kubernetes)
-	return slices.Compact(talos), slices.Compact(kubernetes)
+	return compat.Running{Talos: distinct(talos), PinnedTalos: distinct(pinned), Kubernetes: distinct(kubernetes)}
+}
+
+func distinct(all []string) []string {
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // talosVersion returns the version that a cluster member runs. A machine that was not queried counts with its last known version. A new
@@ -95,17 +100,17 @@ func CheckMedium(talos string, kubernetes []string) error {
 }
 
 // ClusterNotice explains how to update the spec after a manual upgrade of the cluster. It is empty if no machine is ahead of the spec.
-func ClusterNotice(f facts.Cluster, desired Versions) string {
+func ClusterNotice(f facts.Cluster, desired compat.Versions) string {
 	machines := f.Machines
 	if excluded := func(m facts.Machine) bool { return !rollout.Includes(m) }; slices.ContainsFunc(machines, excluded) {
 		machines = slices.DeleteFunc(slices.Clone(machines), excluded)
 	}
-	talos, kubernetes := Observed(machines, nil)
+	running := Observed(machines, nil)
 	var lines []string
-	if v := newest(desired.Talos, talos...); v != desired.Talos {
+	if v := newest(desired.Talos, running.Talos...); v != desired.Talos {
 		lines = append(lines, "talos: "+v)
 	}
-	if v := newest(desired.Kubernetes, kubernetes...); v != desired.Kubernetes {
+	if v := newest(desired.Kubernetes, running.Kubernetes...); v != desired.Kubernetes {
 		lines = append(lines, "kubernetes: "+v)
 	}
 	if len(lines) == 0 {
@@ -122,8 +127,11 @@ func (t Talos) Notice() string {
 		return ""
 	}
 	next := editSpecAdvice(t.Cluster, "talos", running)
-	if err := compat.CheckTalos(running); err != nil {
-		next = "Update the provider: " + err.Error()
+	switch {
+	case compat.CheckTalos(running) != nil:
+		next = unsupportedHint(t.Cluster)
+	case t.IsPinned:
+		next = "Raise or remove versions.talos of its pool or its TalosMachine"
 	}
 	return fmt.Sprintf("The machine runs Talos %s, which is newer than the desired version %s. The provider does not downgrade it. %s",
 		running, t.Desired, next)
@@ -135,9 +143,30 @@ func KubernetesNotice(cluster, desired string, running []string) string {
 	if v == desired {
 		return ""
 	}
+	next := editSpecAdvice(cluster, "kubernetes", v)
+	if compat.Unsupported(compat.Running{Kubernetes: []string{v}}) != "" {
+		next = unsupportedHint(cluster)
+	}
 	return fmt.Sprintf("The machine runs Kubernetes %s, which is newer than the desired version %s. The provider does not downgrade "+
-		"it. %s",
-		v, desired, editSpecAdvice(cluster, "kubernetes", v))
+		"it. %s", v, desired, next)
+}
+
+// UnsupportedNotice explains the effects of a manual upgrade past the supported versions, or is empty.
+func UnsupportedNotice(r compat.Running) string {
+	names := compat.Unsupported(r)
+	if names == "" {
+		return ""
+	}
+	talos, kubernetes := compat.Newest()
+	return fmt.Sprintf("The cluster runs %s, and this provider version supports only up to Talos %s and Kubernetes %s. It does not upgrade "+
+		"or downgrade those machines. Other changes and removals continue, with the rules for Talos %[2]s. A new machine gets the running "+
+		"versions, and needs a boot medium or a disk image with the running Talos minor version. Keep the versions in the spec until you "+
+		"have a provider version that supports the running ones", names, compat.Minor(talos), compat.Minor(kubernetes))
+}
+
+func unsupportedHint(cluster string) string {
+	return fmt.Sprintf("This provider version does not support that version. The RolledOut condition of TalosCluster %s lists the effects",
+		cluster)
 }
 
 func editSpecAdvice(cluster, component, version string) string {

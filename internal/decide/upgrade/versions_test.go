@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/maesh/provider-ichor/apis/phase"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/rollout"
@@ -61,15 +62,21 @@ func TestVersionRules(t *testing.T) {
 		"JoinDuringUpgrade":       {KubeletForJoin("", []string{newKube, oldKube}), oldKube},
 		"MediumTooOld":            {fmt.Sprint(CheckMedium(older, []string{newKube})), "cannot use Kubernetes " + newKube},
 		"MediumFits":              {fmt.Sprint(CheckMedium(current, []string{oldKube})), "<nil>"},
-		"LastVersionOfMembers":    {fmt.Sprint(Observed(unreachable, []string{oldKube})), "[" + older + "] []"},
-		"OutOfServiceWithoutNode": {fmt.Sprint(Observed(out, []string{oldKube, newKube})), "[" + older + "] [" + oldKube + "]"},
-		"ClusterIsAhead":          {ClusterNotice(mixed, Versions{older, oldKube}), "talos: " + current + " and kubernetes: " + newKube},
-		"ExcludedMachineIsAhead":  {ClusterNotice(frozen, Versions{current, oldKube}), ""},
+		"LastVersionOfMembers":    {fmt.Sprint(Observed(unreachable, []string{oldKube})), "[" + older + "] [] []"},
+		"OutOfServiceWithoutNode": {fmt.Sprint(Observed(out, []string{oldKube, newKube})), "[" + older + "] [] [" + oldKube + "]"},
+		"ClusterIsAhead":          {ClusterNotice(mixed, compat.Versions{Talos: older, Kubernetes: oldKube}), "talos: " + current + " and kubernetes: " + newKube},
+		"ExcludedMachineIsAhead":  {ClusterNotice(frozen, compat.Versions{Talos: current, Kubernetes: oldKube}), ""},
 		"TalosIsAhead":            {running(newer).Notice(), "Set talos: " + newer},
-		"TalosIsUnsupported":      {running("v1.99.0").Notice(), "The provider does not downgrade it. Update the provider"},
-		"TalosIsCurrent":          {running(current).Notice(), ""},
-		"KubernetesIsAhead":       {KubernetesNotice("prod", oldKube, []string{oldKube, newKube}), "Set kubernetes: " + newKube},
-		"KubernetesIsNotAhead":    {KubernetesNotice("prod", newKube, []string{oldKube}), ""},
+		"TalosIsUnsupported":      {running("v1.99.0").Notice(), "This provider version does not support that version"},
+		"TalosIsPinned":           {Talos{Running: facts.Of(newer), Desired: older, IsPinned: true}.Notice(), "Raise or remove versions.talos"},
+		"KubernetesIsUnsupported": {KubernetesNotice("prod", oldKube, []string{"v1.99.0"}), "does not support that version"},
+		"ClusterIsSupported":      {UnsupportedNotice(Observed(mixed.Machines, nil)), ""},
+		"ClusterIsUnsupported": {
+			UnsupportedNotice(compat.Running{Talos: []string{"v1.15.0"}, Kubernetes: []string{"v1.38.1"}}), "Talos v1.15.0 and Kubernetes v1.38.1",
+		},
+		"TalosIsCurrent":       {running(current).Notice(), ""},
+		"KubernetesIsAhead":    {KubernetesNotice("prod", oldKube, []string{oldKube, newKube}), "Set kubernetes: " + newKube},
+		"KubernetesIsNotAhead": {KubernetesNotice("prod", newKube, []string{oldKube}), ""},
 		"ImagesArePulledOnce": {fmt.Sprint(NeedsImages(configure.Config{}, facts.Node{}, oldKube, "", newKube),
 			NeedsImages(configure.Config{}, facts.Node{}, oldKube, newKube, newKube)), "true false"},
 	} {
@@ -97,7 +104,7 @@ func TestPreflight(t *testing.T) {
 	type input struct {
 		facts   facts.Cluster
 		target  int
-		desired Versions
+		desired compat.Versions
 		found   Findings
 	}
 	unknownManager := func(in *input) { in.found.OtherManager = facts.Unknown[string]("cannot tell") }
@@ -108,7 +115,7 @@ func TestPreflight(t *testing.T) {
 	}{
 		"Passes":        {func(*input) {}, "", true},
 		"NoUpgrade":     {func(in *input) { unknownManager(in); in.desired.Kubernetes = oldKube }, "", false},
-		"TalosOnly":     {func(in *input) { unknownManager(in); in.desired = Versions{newer, oldKube} }, "cannot tell", false},
+		"TalosOnly":     {func(in *input) { unknownManager(in); in.desired = compat.Versions{Talos: newer, Kubernetes: oldKube} }, "cannot tell", false},
 		"OldEtcd":       {func(in *input) { in.desired.Talos, in.facts.Machines[0].LastVersion = newer, "v1.13.0" }, "too old", true},
 		"Image":         {func(in *input) { in.found.ImageErr = errors.New("an overlay") }, "an overlay", true},
 		"OtherManager":  {func(in *input) { in.found.OtherManager = facts.Of("Omni") }, "Omni", false},
@@ -123,7 +130,7 @@ func TestPreflight(t *testing.T) {
 		"RemovedFeature":  {func(in *input) { in.found.RemovedFeatures = facts.Of([]string{"a flag"}) }, "a flag", true},
 		"UnknownFeatures": {func(in *input) { in.found.RemovedFeatures = facts.Unknown[[]string]("timeout") }, "timeout", true},
 	} {
-		in := input{withAPIServers(t, oldKube), 0, Versions{current, newKube}, Findings{facts.Of(""), nil, facts.Of[[]string](nil)}}
+		in := input{withAPIServers(t, oldKube), 0, compat.Versions{Talos: current, Kubernetes: newKube}, Findings{facts.Of(""), nil, facts.Of[[]string](nil)}}
 		tc.change(&in)
 		got, needsFeatures := "", false
 		if p, required := PreflightFor(in.facts, in.facts.Machines[in.target], in.desired, false, []string{oldKube}); required {
@@ -146,7 +153,7 @@ func TestFollowers(t *testing.T) {
 	} {
 		f := withAPIServers(t, oldKube, oldKube)
 		tc.change(f.Machines)
-		if p, _ := PreflightFor(f, f.Machines[0], Versions{newer, oldKube}, false, nil); !slices.Equal(p.Followers, tc.want) {
+		if p, _ := PreflightFor(f, f.Machines[0], compat.Versions{Talos: newer, Kubernetes: oldKube}, false, nil); !slices.Equal(p.Followers, tc.want) {
 			t.Errorf("%s: got %q, want %q", name, p.Followers, tc.want)
 		}
 	}

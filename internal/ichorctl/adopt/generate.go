@@ -58,7 +58,7 @@ func Generate(namespace, name string, found []Machine) (*Manifests, error) {
 			"control plane address with --machines")
 	}
 	first := found[i]
-	bundle, err := pki.BundleOf(first.config.Bytes)
+	bundle, err := first.config.Bundle()
 	if err != nil {
 		return nil, fmt.Errorf("cannot extract the cluster secrets from %s: %w", first.name(), err)
 	}

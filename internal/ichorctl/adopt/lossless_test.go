@@ -54,6 +54,11 @@ var settings = []setting{
 	{minor: 14, patch: document + "KernelModuleConfig\nname: drbd"},
 	{minor: 14, patch: document + "KubeletConfig\nimage: registry.example.org/kubelet:v1.35.4\nconfig: {maxPods: 20%d}"},
 	{minor: 14, patch: document + "KubeNodeConfig\nregisterWithFQDN: true\nlabels: {rack: r%d}"},
+	{minor: 14, controlPlaneOnly: true, patch: document + "KubeServiceAccountConfig\nissuer: {issuerURL: 'https://oidc.example.org'}\n" +
+		"accepted: {issuers: ['https://old.example.org'], audiences: [sts.example.org]}"},
+	{minor: 14, controlPlaneOnly: true, patch: document + "KubeEtcdEncryptionConfig\n$patch: delete"},
+	{minor: 14, controlPlaneOnly: true, patch: document + "KubeEtcdEncryptionConfig\nconfig: {resources: [{resources: [secrets, configmaps], " +
+		"providers: [{secretbox: {keys: [{name: rotated, secret: MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=}]}}, {identity: {}}]}]}"},
 	{minor: 14, controlPlaneOnly: true, patch: document + "KubeFlannelCNIConfig\n$patch: delete"},
 	{
 		minor:            14,

@@ -2,6 +2,7 @@ package adopt
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
@@ -34,6 +35,7 @@ func (d *Manifests) generatePatches() {
 	for i, m := range d.Machines {
 		// If rendering fails, the machine gets no patches, and its Changes report the error.
 		adaptations[i], _ = adapt.To(d.renderInput(m))
+		d.retireMissingKeys(m)
 	}
 	d.setSharedPatches(adaptations)
 	if changed := d.computeChanges(); changed > 0 {
@@ -42,6 +44,15 @@ func (d *Manifests) generatePatches() {
 			d.setSharedPatches(adaptations)
 			d.computeChanges()
 		}
+	}
+}
+
+// retireMissingKeys lists the default encryption keys that a control plane no longer has, so that a new one may lack them too.
+func (d *Manifests) retireMissingKeys(m MachineManifest) {
+	in, retired := d.renderInput(m), &d.Cluster.Spec.ForProvider.RetiredEncryptionKeys
+	in.Patches, in.IsDraft = nil, true
+	if generated, err := machineconfig.Build(in); err == nil && m.observed.isControlPlane() {
+		*retired = slices.Compact(slices.Sorted(slices.Values(append(*retired, m.observed.config.LacksKeysOf(generated)...))))
 	}
 }
 

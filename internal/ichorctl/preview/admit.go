@@ -12,7 +12,6 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/crd"
 	"github.com/maesh/provider-ichor/internal/decide/identity"
 	"github.com/maesh/provider-ichor/internal/talos/address"
@@ -29,7 +28,10 @@ func (f *Files) admit(ctx context.Context, before, after ClusterObjects) error {
 	if t := after.topology; t != nil {
 		previous := before.topology
 		if previous == nil && before.Cluster != nil { // The management cluster provides only the composed objects.
-			previous = &topology.TalosTopology{Spec: topology.TalosTopologySpec{Versions: before.Cluster.DesiredVersions()}}
+			previous = &topology.TalosTopology{Spec: topology.TalosTopologySpec{
+				Versions: before.Cluster.DesiredVersions(), ConfigVersion: before.Cluster.Spec.ForProvider.ConfigVersion,
+				SecretsRef: before.Cluster.Spec.ForProvider.SecretsRef,
+			}}
 		}
 		if err := cmp.Or(v.Topology(ctx, before.Cluster, previous, t), after.specErr); err != nil {
 			return f.errorIn(t.Kind, t, err)
@@ -135,21 +137,6 @@ func (f *Files) admitConfigMaps(ctx context.Context, before, after ClusterObject
 	}
 	return after.validate(ctx)
 }
-
-// mayHaveOlderForm reports whether a cluster from previous manifests could have been created with an older Talos version whose
-// configuration has a different form. Only the management cluster records that version.
-func (d *ClusterObjects) mayHaveOlderForm() bool {
-	if !d.isFromFiles || d.Cluster == nil {
-		return false
-	}
-	p := d.Cluster.Spec.ForProvider
-	return (p.SecretsRef == nil || p.SecretsRef.TalosVersion == "") &&
-		compat.Minor(d.Cluster.DesiredVersions().Talos) != compat.Minor(validation.LastSingleDocumentVersion) &&
-		compat.Newer(d.Cluster.DesiredVersions().Talos, validation.LastSingleDocumentVersion)
-}
-
-// canRender reports whether the configurations of all machines are valid.
-func (d *ClusterObjects) canRender(ctx context.Context) bool { return d.validate(ctx) == nil }
 
 // validate returns the first configuration error of the cluster or its machines.
 func (d *ClusterObjects) validate(ctx context.Context) error {

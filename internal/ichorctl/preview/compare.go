@@ -10,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
@@ -22,6 +21,8 @@ import (
 type comparison struct {
 	have, want *machineconfig.Config
 	is         machineconfig.Comparison
+	// diff explains the difference.
+	diff string
 }
 
 // comparisons lets machines share one comparison if they differ only in a hostname and an address that have no effect on it.
@@ -39,7 +40,11 @@ func (all comparisons) compare(from, to source) (c comparison, err error) {
 		return c, err
 	}
 	if c.have, _ = render(from); c.have != nil {
-		if c.is = machineconfig.Compare(c.want, c.have); canShare && !to.isNamedIn([]byte(c.is.Explained())) {
+		c.is = machineconfig.Compare(c.want, c.have)
+		if c.diff = explainConversion(from, to, c.want); c.diff == "" {
+			c.diff = c.is.Explained()
+		}
+		if canShare && !to.isNamedIn([]byte(c.diff)) {
 			all[key] = c
 		}
 	}
@@ -87,7 +92,7 @@ func (all comparisons) compareMachine(from, to source) (Change, error) {
 		change.Diff = "# The previous configuration cannot be rendered, so it was not compared"
 		return change, nil
 	}
-	change.Diff, change.Restarted = is.Explained(), slices.Clone(is.Restarts)
+	change.Diff, change.Restarted = compared.diff, slices.Clone(is.Restarts)
 	if to.machine.Spec.ForProvider.Role == v1alpha1.RoleWorker { // A worker does not run the control plane components in its configuration.
 		change.Restarted = slices.DeleteFunc(change.Restarted, func(part string) bool {
 			return slices.Contains(machineconfig.ControlPlaneComponents, part)
@@ -158,7 +163,7 @@ func (s source) input(bundle *pki.Bundle) machineconfig.Input {
 	delete(c.Annotations, v1alpha1.AnnotationKubelets) // Kubelets are upgraded later. Show their final version.
 	in := spec.Input(c, m, "")
 	in.Bundle = bundle.WithHistory(cmp.Or(spec.ContractVersion(c), bundle.Contract()), bundle.Endpoints()...)
-	in.ContractVersion = compat.Oldest(c.Status.AtProvider.Versions.Talos)
+	in.ContractVersion = spec.ValidatingTalos(c, m)
 	return in
 }
 

@@ -34,6 +34,8 @@ type Files struct {
 	Lenient bool
 	// StoredSecrets reads a Secret from the management cluster. It is nil without one. Compare uses only its labels and key names.
 	StoredSecrets func(types.NamespacedName, *corev1.Secret) error
+	// IntermediateVersions reads those of the provider config of a cluster. It is nil without a management cluster.
+	IntermediateVersions func(*v1alpha1.TalosCluster) v1alpha1.IntermediateVersions
 
 	clusters   map[types.NamespacedName]*v1alpha1.TalosCluster
 	topologies map[types.NamespacedName]*topology.TalosTopology

@@ -1,7 +1,9 @@
 package preview
 
 import (
+	"cmp"
 	"maps"
+	"slices"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
@@ -10,6 +12,8 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/spec"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // ClusterObjects holds a TalosCluster and its TalosMachines by name.
@@ -53,8 +57,14 @@ func (f *Files) Previous(key types.NamespacedName) ClusterObjects {
 
 // assumeRolledOut records the desired versions of the cluster as its running versions.
 func (d *ClusterObjects) assumeRolledOut() {
-	versions, at := d.Cluster.DesiredVersions(), &d.Cluster.Status.AtProvider
-	at.Versions.Talos, at.Versions.Kubernetes, at.BeganWith = []string{versions.Talos}, []string{versions.Kubernetes}, versions.Talos
+	target, at := versions.Target(d.Cluster), &d.Cluster.Status.AtProvider
+	at.Versions = v1alpha1.ObservedVersions{Talos: []string{target.Talos}, Kubernetes: []string{target.Kubernetes}}
+	at.BeganWith = cmp.Or(spec.SpecifiedContract(d.Cluster.Spec.ForProvider), target.Talos)
+	for _, m := range d.Machines {
+		if pin := versions.Pinned(target, m).Talos; pin != target.Talos && !slices.Contains(at.Versions.PinnedTalos, pin) {
+			at.Versions.PinnedTalos = append(at.Versions.PinnedTalos, pin)
+		}
+	}
 	d.Cluster.SetConditions(xpv2.Condition{
 		Type: v1alpha1.TypeRolledOut, Status: corev1.ConditionTrue, ObservedGeneration: d.Cluster.Generation,
 	})

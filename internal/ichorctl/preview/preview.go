@@ -73,6 +73,8 @@ type Diff struct {
 	IsDeleted bool `json:"deleted,omitempty"`
 	// Fields lists the changed fields of the cluster that are not part of a machine configuration.
 	Fields []string `json:"fields,omitempty"`
+	// Path is nil unless the versions need several upgrades.
+	Path *Path `json:"path,omitempty"`
 	// Problems lists the reasons why the topology could not create or replace VMs.
 	Problems []Problem `json:"problems,omitempty"`
 	// Warnings lists the settings that are probably a mistake, or have a side effect.
@@ -123,7 +125,18 @@ func (f *Files) Compare(ctx context.Context, key types.NamespacedName, before Cl
 	if d.Warnings = report.Warnings(); err != nil {
 		return d, err
 	}
-	d.Warnings = slices.Concat(d.Warnings, removalWarnings(before, after), f.secretWarnings(key.Namespace, after))
+	d.Warnings = slices.Concat(d.Warnings, removalWarnings(before, after), f.secretWarnings(key.Namespace, after), formWarnings(before, after))
+	if d.Path, err = after.Path(ctx, f.intermediateVersions(after.Cluster)); err != nil {
+		return d, err
+	}
+	d.describeLifecycle(before, after)
+	d.Fields = append(changedClusterFields(before.Cluster, after.Cluster), f.changedEndpointResources(key, before, after)...)
+	d.Changes, err = compareMachines(ctx, before, after, report)
+	return d, err
+}
+
+// describeLifecycle reports whether the manifests add or drop the cluster.
+func (d *Diff) describeLifecycle(before, after ClusterObjects) {
 	if d.IsNew, d.IsDeleted = before.Cluster == nil && after.Cluster != nil, before.Cluster != nil && after.Cluster == nil; d.IsDeleted {
 		d.Notes = append(
 			d.Notes,
@@ -133,9 +146,6 @@ func (f *Files) Compare(ctx context.Context, key types.NamespacedName, before Cl
 	if d.IsNew && before.Stored != nil && after.Cluster.Spec.ForProvider.Endpoint == sampleEndpoint {
 		d.IsNew = false // The topology exists, and continues to wait for its endpoint.
 	}
-	d.Fields = append(changedClusterFields(before.Cluster, after.Cluster), f.changedEndpointResources(key, before, after)...)
-	d.Changes, err = compareMachines(ctx, before, after, report)
-	return d, err
 }
 
 // removalWarnings warns about the new names in spec.removals that match no machine. Previous files do not show the names of VMs and
@@ -153,22 +163,6 @@ func removalWarnings(before, after ClusterObjects) []string {
 		isListed := slices.ContainsFunc(roster.List(is.Spec), func(m roster.Machine) bool { return is.GetName()+"-"+m.Name == name })
 		return before.Machines[name] != nil || isVM || isListed || (before.isFromFiles && slices.ContainsFunc(was.Spec.Pools, mayHave))
 	})
-}
-
-// selectForm returns the objects with the configuration form of an older Talos version, if the patches are valid only in that form.
-func (f *Files) selectForm(ctx context.Context, key types.NamespacedName, before, after ClusterObjects) (from, to ClusterObjects) {
-	if !before.mayHaveOlderForm() || after.Cluster == nil || before.canRender(ctx) && after.canRender(ctx) {
-		return before, after
-	}
-	older := before
-	older.Cluster = before.Cluster.DeepCopy()
-	older.Cluster.Status.AtProvider.BeganWith = validation.LastSingleDocumentVersion
-	if next := f.overlay(older, key); older.canRender(ctx) && (!before.canRender(ctx) || next.canRender(ctx)) {
-		next.addNote("The patches are valid only if the cluster was created with Talos 1.13 or earlier. To check that, run " +
-			"the command without --against.")
-		return older, next
-	}
-	return before, after
 }
 
 // compareMachines returns the changes of all machines. Machines with identical changes are grouped.

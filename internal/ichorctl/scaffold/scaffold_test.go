@@ -199,8 +199,8 @@ func TestDefaultVersionsSuitAllMedia(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if v := got.Spec.Versions; v.Talos != "v1.14.1" || v.Kubernetes != "v1.35.0" {
-		t.Errorf("Topology(...): got Talos %s and Kubernetes %s, want v1.14.1 and v1.35.0", v.Talos, v.Kubernetes)
+	if v := got.Spec.Versions; v.Talos != "v1.14.1" || v.Kubernetes != "v1.35.12" {
+		t.Errorf("Topology(...): got Talos %s and Kubernetes %s, want v1.14.1 and v1.35.12", v.Talos, v.Kubernetes)
 	}
 }
 

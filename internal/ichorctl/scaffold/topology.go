@@ -68,6 +68,7 @@ func Topology(ctx context.Context, w Options, found []Machine) (*topology.TalosT
 	}
 	t.Spec.Endpoint = cmp.Or(w.Endpoint, "https://"+net.JoinHostPort(address.Host(found[0].Address), "6443"))
 	t.Spec.Versions.Talos = cmp.Or(w.Talos, defaultTalosVersion(found))
+	t.Spec.ConfigVersion = v1alpha1.ConfigVersion(v1alpha1.NormalizeVersion(compat.Minor(t.Spec.Versions.Talos)))
 	t.Spec.Versions.Kubernetes = cmp.Or(w.Kubernetes, compat.NewestKubernetes(oldestTalos(t.Spec.Versions.Talos, found)))
 	if !slices.ContainsFunc(found, func(m Machine) bool { return !reflect.DeepEqual(m.installer(), found[0].installer()) }) {
 		t.Spec.Installer = found[0].installer()

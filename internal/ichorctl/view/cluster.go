@@ -107,6 +107,7 @@ func rolloutOf(c *v1alpha1.TalosCluster) *Rollout {
 	}
 	return &Rollout{
 		Updated: r.Updated, Machines: r.Machines, Changing: r.Changing, Failed: r.Failed, Message: cond.Message, Since: utcTime(r.Since),
+		Path: r.Path, Step: r.Step,
 	}
 }
 

@@ -203,6 +203,9 @@ type Rollout struct {
 	Failed   []string   `json:"failed,omitempty"`
 	Message  string     `json:"message,omitempty"`
 	Since    *time.Time `json:"since,omitempty"`
+	// Path lists the upgrades if the versions need several. Step is the number of the current one, or zero.
+	Path []string `json:"path,omitempty"`
+	Step int      `json:"step,omitempty"`
 }
 
 // An Operation describes a TalosOperation.

@@ -21,8 +21,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/eviction"
+	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // A Detector compares machines with their specs. It is safe for concurrent use.
@@ -35,6 +37,8 @@ type Detector struct {
 
 	// matched maps the UID of a TalosMachine to its last match.
 	matched sync.Map
+	// checked maps the UID of a TalosMachine to the last pathCheck that it has passed.
+	checked sync.Map
 	// monitored maps the UID of a TalosMachine to the start of the last try whose end this process has monitored, in Unix seconds.
 	monitored sync.Map
 }
@@ -89,6 +93,8 @@ type Result struct {
 	Deferred string
 	// Contract is the Talos version that the running configuration was generated for. It is empty if the cluster has recorded its contract.
 	Contract facts.Known[string]
+	// OldestTalos is the oldest Talos minor version that can read the running configuration, or empty.
+	OldestTalos facts.Known[string]
 	// VersionNotice explains why a machine with the desired configuration runs other versions. KubeletNotice does so for an older kubelet.
 	VersionNotice, KubeletNotice string
 	// ImageNotice describes an installer setting that does not have its intended effect, or is empty.
@@ -98,13 +104,12 @@ type Result struct {
 	// PatchesImage reports whether a patch sets the installer image.
 	PatchesImage facts.Known[bool]
 	// Images are the Kubernetes images that the machine must pull now, or nil.
-	Images *Images
+	Images *spec.Images
+	// Path is the result of the check against the remaining steps of an upgrade path.
+	Path PathResult
 	// AwaitsMemory is true if nothing was compared because of ErrNoMemory.
 	AwaitsMemory bool
 }
-
-// Images are the images of a Kubernetes version, by image store.
-type Images struct{ Pods, System []string }
 
 // A comparison is one run of Detect.
 type comparison struct {
@@ -143,6 +148,7 @@ func (d *Detector) Detect(ctx context.Context, in Input) (Result, error) {
 // Forget drops the cache entries of a TalosMachine.
 func (d *Detector) Forget(machine types.UID) {
 	d.matched.Delete(machine)
+	d.checked.Delete(machine)
 	d.monitored.Delete(machine)
 }
 
@@ -198,6 +204,7 @@ func (c *comparison) run(ctx context.Context) (err error) {
 	if c.running, err = machineconfig.Parse(c.actual.Active); err != nil {
 		return fmt.Errorf("cannot compare the running configuration: %w", err)
 	}
+	c.result.OldestTalos = facts.Of(c.running.OldestTalos())
 	if c.result.APIServer = c.running.APIServerVersion(); c.Live.IsInstalling() {
 		return c.compareFirstConfig(ctx)
 	}
@@ -205,7 +212,7 @@ func (c *comparison) run(ctx context.Context) (err error) {
 		return c.findContract(ctx)
 	}
 	for _, next := range []func(context.Context) error{
-		c.compareActive, c.compareDisk, c.readVolumes, c.planUpgrade, c.compareKubernetes, c.checkNextBoot,
+		c.compareActive, c.compareDisk, c.readVolumes, c.planUpgrade, c.compareKubernetes, c.checkNextBoot, c.checkPath,
 	} {
 		if err := next(ctx); err != nil {
 			return err
@@ -226,6 +233,8 @@ func (c *comparison) missingInput() string {
 		return "its Talos version is unknown: " + c.Live.TalosVersion.Why()
 	case c.Access.Bundle() == nil:
 		return fmt.Sprintf("the provider does not have the PKI of TalosCluster %q", c.Cluster.GetName())
+	case versions.AwaitsPath(c.Cluster):
+		return fmt.Sprintf("TalosCluster %q has not yet recorded the path to its new versions", c.Cluster.GetName())
 	}
 	return ""
 }

@@ -6,16 +6,23 @@ import (
 	"slices"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 func (s Subject) installer() installer.Spec {
-	return spec.Installer(s.Cluster, s.Machine, s.Access.ImageFactory())
+	return spec.InstallerAt(s.Cluster, s.Machine, s.Access.ImageFactory(), versions.Step(s.Cluster))
+}
+
+// forJoin returns the Talos version for a new machine. A pinned worker does not follow a manual upgrade of its cluster.
+func (s Subject) forJoin() string {
+	return compat.AtMost(upgrade.ForJoin(s.installer().Version, s.Cluster.Status.AtProvider.Versions.Talos), versions.Pin(s.Machine))
 }
 
 // isInstalled reports whether the machine runs Talos from a disk. If the disks are unknown, checkStorage refuses a first configuration.
@@ -34,9 +41,9 @@ func (s Subject) runningImage() installer.Running {
 // installed describes a machine in maintenance mode, on the assumption that it is installed.
 func (s Subject) installed() upgrade.Installed {
 	version, _ := s.Live.TalosVersion.Get()
-	t, cluster := s.talosBuild(), s.Cluster.Status.AtProvider.Versions.Talos
+	t := s.talosBuild()
 	return upgrade.Installed{
-		Version: version, Desired: upgrade.ForJoin(t.Desired, cluster), Members: s.Members,
+		Version: version, Desired: s.forJoin(), Members: s.Members,
 		IsBootstrapped: s.Cluster.GetAnnotations()[v1alpha1.AnnotationBootstrapped] != "",
 		IsControlPlane: s.Machine.Spec.ForProvider.Role == v1alpha1.RoleControlPlane, ChangesSchematic: t.DesiredSchematic != "",
 	}
@@ -74,7 +81,7 @@ func isHealthyVoter(c *v1alpha1.TalosCluster, machine string) bool {
 
 // JoinVersion returns the Talos version of the installer in a first configuration.
 func (s Subject) JoinVersion() string {
-	version := upgrade.ForJoin(s.installer().Version, s.Cluster.Status.AtProvider.Versions.Talos)
+	version := s.forJoin()
 	if m := s.installed(); m.IsControlPlane && !s.isInstalled() {
 		return upgrade.ForNewMember(version, m.Version, s.Voters)
 	}

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
@@ -18,6 +19,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/talos/pki"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // Access holds the PKI and the settings of a cluster.
@@ -85,7 +87,7 @@ func (s Subject) render(in machineconfig.Input) (*machineconfig.Config, error) {
 
 // input collects the inputs of a configuration. running is nil for a machine in maintenance mode.
 func (s Subject) input(ctx context.Context, version string, running *machineconfig.Config) (machineconfig.Input, error) {
-	in, desired := spec.Input(s.Cluster, s.Machine, s.Access.ImageFactory()), s.installer()
+	in, desired := spec.InputAt(s.Cluster, s.Machine, s.Access.ImageFactory(), versions.Step(s.Cluster)), s.installer()
 	if in.Bundle = s.Access.Bundle(); in.Bundle == nil {
 		return in, fmt.Errorf("cannot render the configuration of %q: the provider does not have the PKI of TalosCluster %q",
 			s.Machine.GetName(), s.Cluster.GetName())
@@ -108,6 +110,7 @@ func (s Subject) input(ctx context.Context, version string, running *machineconf
 		}
 		cluster := s.Cluster.Status.AtProvider.Versions
 		desired.Version = s.JoinVersion()
+		in.JoinVersion, version = desired.Version, compat.AtMost(version, versions.Pin(s.Machine)) // The installed version reads it too.
 		in.KubernetesVersion = upgrade.ForJoin(in.KubernetesVersion, cluster.Kubernetes)
 		in.KubeletVersion = upgrade.KubeletForJoin(in.KubeletVersion, cluster.Kubernetes)
 		in.InstallImage, _ = installer.Select(desired, s.runningImage()) // FirstConfig checks the rendered image.

@@ -11,18 +11,21 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
+	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
+	"github.com/maesh/provider-ichor/internal/versions"
 )
 
 // talosBuild returns the inexpensive fields of the Talos comparison.
 func (s Subject) talosBuild() upgrade.Talos {
+	desired := s.installer()
 	t := upgrade.Talos{
-		Cluster: s.Cluster.GetName(), Running: s.Live.TalosVersion, Desired: s.Cluster.DesiredVersions().Talos,
-		DesiredSchematic: s.installer().SchematicID(),
+		Cluster: s.Cluster.GetName(), Running: s.Live.TalosVersion, Desired: desired.Version, DesiredSchematic: desired.SchematicID(),
+		IsPinned: desired.Version == versions.Pin(s.Machine),
 	}
 	if image, known := s.Image.Get(); known {
 		t.Schematic = facts.Of(image.Schematic)
-		if !s.installer().ChangesSchematic(image.Schematic) {
+		if !desired.ChangesSchematic(image.Schematic) {
 			t.DesiredSchematic = ""
 		}
 	}
@@ -79,7 +82,7 @@ func (c *comparison) installerEnded(ctx context.Context) (bool, error) {
 
 // compareKubernetes sets the version notices, and the images to pull.
 func (c *comparison) compareKubernetes(ctx context.Context) error {
-	desired, kubelet := c.Cluster.DesiredVersions().Kubernetes, c.running.KubeletVersion()
+	desired, kubelet := versions.Step(c.Cluster).Kubernetes, c.running.KubeletVersion()
 	if configure.Verdict(c.result.Config) == configure.InSync {
 		c.result.VersionNotice = cmp.Or(c.talos.Notice(), upgrade.KubernetesNotice(c.Cluster.GetName(), desired, c.running.KubernetesVersions()))
 		c.result.KubeletNotice = cmp.Or(c.FailedPull, upgrade.KubeletNotice(c.Facts, kubelet, desired))
@@ -94,7 +97,7 @@ func (c *comparison) compareKubernetes(ctx context.Context) error {
 		return err
 	}
 	pods, system := machineconfig.NextImages(upgraded, c.running)
-	c.result.Images = &Images{Pods: pods, System: system}
+	c.result.Images = &spec.Images{Pods: pods, System: system}
 	return nil
 }
 

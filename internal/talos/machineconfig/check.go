@@ -52,7 +52,7 @@ func (in *Input) checkCluster() error {
 	if err := compat.CheckTalos(in.TalosVersion); err != nil {
 		return newFieldError("versions.talos", in.TalosVersion, err.Error())
 	}
-	if err := compat.CheckKubernetes(in.TalosVersion, in.KubernetesVersion); err != nil {
+	if err := compat.CheckKubernetes(compat.Latest([]string{in.TalosVersion, in.JoinVersion}), in.KubernetesVersion); err != nil {
 		return newFieldError("versions.kubernetes", in.KubernetesVersion, err.Error())
 	}
 	for i, name := range in.CertSANs {

@@ -7,12 +7,15 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config"
 )
 
-// contract returns the version contract to render with. It is the Talos version that the cluster was created with, or the desired version
-// if that is unknown. If the running version is older, the running version is used instead.
+// contract returns the version contract to render with. It is the version that the spec selects, or the one that the cluster was
+// created with, or else the desired version. If the running version is older, the running version is used instead.
 func (in *Input) contract() (*config.VersionContract, error) {
 	c, err := contractOf("versions.talos", in.TalosVersion)
 	if err == nil && in.Bundle != nil && in.Bundle.Contract() != "" {
 		c, err = contractOf("initial Talos version of the cluster", in.Bundle.Contract())
+	}
+	if err == nil && in.ConfigVersion != "" {
+		c, err = contractOf("configVersion", in.ConfigVersion)
 	}
 	if err != nil {
 		return nil, err
@@ -24,9 +27,8 @@ func (in *Input) contract() (*config.VersionContract, error) {
 		}
 		c = olderContract(c, running)
 	}
-	if in.Bundle != nil && in.Bundle.Secrets().Secrets.AESCBCEncryptionSecret != "" {
-		// This cluster has Secrets in etcd that are encrypted with AES-CBC, as Talos did before 1.3. From 1.14 on, the generator
-		// renders that key for a different cipher, so the API servers could no longer read the Secrets.
+	if in.ConfigVersion == "" && in.Bundle != nil && in.Bundle.Secrets().Secrets.AESCBCEncryptionSecret != "" {
+		// A cluster with this key is older than Talos 1.3, whichever version its bundle names.
 		c = olderContract(c, config.TalosVersion1_13)
 	}
 	return c, nil
@@ -67,6 +69,7 @@ func FindContract(in Input) (string, error) {
 		return "", errors.New("cannot determine the Talos version that the cluster was created with: the machine has no configuration")
 	}
 	found, least, secrets := "", 0, in.Bundle
+	in.ConfigVersion, in.IsDraft = "", true
 	var failed error
 	for minor := newest.Minor; minor >= 0; minor-- {
 		version := fmt.Sprintf("v%d.%d", newest.Major, minor)

@@ -12,9 +12,11 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/runtime"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
+
+	"github.com/maesh/provider-ichor/internal/compat"
 )
 
-// A machine configuration has one of two layouts for the lifetime of its cluster. In a cluster that was created before Talos 1.14, almost
+// A machine configuration has one of two layouts. In a cluster that was created before Talos 1.14 and not converted, almost
 // all settings are in the main document. In newer clusters, Kubernetes, the installation and the cluster identity have separate
 // documents. Talos rejects a configuration that has the same setting in both places. The layout is detected from the contents and not
 // from the version, because a machine that is upgraded to 1.14 keeps the old layout.
@@ -35,6 +37,12 @@ func (in *Input) completeDocument(d config.Document) (wanted bool) {
 	case *k8s.KubeServiceAccountConfigV1Alpha1:
 		if first, err := url.Parse(in.firstEndpoint()); err == nil {
 			d.ServiceIssuer.IssuerURL.URL = first
+		}
+	case *k8s.KubeEtcdEncryptionConfigV1Alpha1:
+		// The generator renders an AES-CBC key for another cipher, and omits the provider for plain text that the earlier form has.
+		isConverted := compat.HasNewerMinor(DocumentForm, in.Bundle.Contract())
+		if s := in.Bundle.Secrets().Secrets; s.AESCBCEncryptionSecret != "" || isConverted {
+			d.Config.Object = encryptionConfig(mainKeys(s.SecretboxEncryptionSecret, s.AESCBCEncryptionSecret))
 		}
 	case *k8s.KubeAPIServerConfigV1Alpha1:
 		d.PodCertExtraSANs = in.withEarlierHosts(d.PodCertExtraSANs)

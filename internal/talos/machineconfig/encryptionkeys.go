@@ -2,6 +2,8 @@ package machineconfig
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,6 +14,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
 
 	"github.com/maesh/provider-ichor/internal/talos/doctree"
+	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // An encryptionKey encrypts Kubernetes Secrets in etcd. Each stored value names its provider and its key, so both must stay the same.
@@ -33,6 +36,19 @@ func encryptionKeys(all []doctree.Document) []encryptionKey {
 func mainKeys(secretbox, aescbc string) []encryptionKey {
 	keys := []encryptionKey{{"secretbox", "key2", secretbox}, {"aescbc", "key1", aescbc}}
 	return append(slices.DeleteFunc(keys, func(k encryptionKey) bool { return k.secret == "" }), plainText)
+}
+
+// encryptionConfig returns the encryption configuration that has the keys.
+func encryptionConfig(keys []encryptionKey) map[string]any {
+	var providers []any
+	for _, k := range keys {
+		settings := map[string]any{}
+		if k != plainText {
+			settings["keys"] = []any{map[string]any{"name": k.name, "secret": k.secret}}
+		}
+		providers = append(providers, map[string]any{k.provider: settings})
+	}
+	return map[string]any{"resources": []any{map[string]any{"providers": providers, "resources": []any{"secrets"}}}}
 }
 
 func listAt(v any, path ...string) []any {
@@ -123,6 +139,45 @@ func (in *Input) lostKey(have, want []encryptionKey) string {
 		}
 	}
 	return ""
+}
+
+// Bundle extracts the cluster secrets from the configuration of a control plane node. The generator gives the encryption keys of a bundle
+// fixed names, so a bundle must not hold a key that the API server knows under another name. If no key has such a name, the bundle gets a
+// placeholder that the patches replace.
+func (c *Config) Bundle() (*pki.Bundle, error) {
+	b, err := pki.BundleOf(c.Bytes)
+	if err != nil {
+		return nil, err
+	}
+	own, s := encryptionKeys(c.raw()), b.Secrets().Secrets
+	found := s.SecretboxEncryptionSecret + s.AESCBCEncryptionSecret
+	named := func(provider, name string) string {
+		if i := slices.IndexFunc(own, func(k encryptionKey) bool { return k.provider == provider && k.name == name }); i >= 0 {
+			return own[i].secret
+		}
+		return ""
+	}
+	s.SecretboxEncryptionSecret, s.AESCBCEncryptionSecret = named("secretbox", "key2"), named("aescbc", "key1")
+	if s.SecretboxEncryptionSecret+s.AESCBCEncryptionSecret == "" && found != "" {
+		placeholder := sha256.Sum256([]byte(found))
+		s.SecretboxEncryptionSecret = base64.StdEncoding.EncodeToString(placeholder[:])
+	}
+	data, err := pki.Of(b.Secrets()).Marshal()
+	if err != nil {
+		return nil, err
+	}
+	return pki.ParseBundle(data)
+}
+
+// LacksKeysOf returns the names of the keys of a generated configuration that this configuration does not have.
+func (c *Config) LacksKeysOf(generated *Config) (names []string) {
+	own := encryptionKeys(c.raw())
+	for _, k := range encryptionKeys(generated.raw()) {
+		if k != plainText && !slices.Contains(own, k) {
+			names = append(names, k.name)
+		}
+	}
+	return names
 }
 
 // DependsOnPeerKeys reports whether the other API servers must be checked before a control plane gets a configuration: it writes Secrets

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 
 	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
@@ -63,8 +64,8 @@ func olderFormHint(kind string) string {
 	if len(fields) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("A cluster that was created before Talos 1.14 keeps its configuration form. Use %s instead of %s",
-		strings.Join(fields, " or "), kind)
+	return fmt.Sprintf("A cluster that was created before Talos 1.14 keeps its configuration form. Use %s instead of %s, or "+
+		"convert the cluster after its upgrade: ichorctl convert", strings.Join(fields, " or "), kind)
 }
 
 // formHint names the replacement for the first setting that the patches have added in the wrong form. It is empty if there is none.
@@ -76,7 +77,7 @@ func formHint(generated, patched coreconfig.Provider) string {
 		parent, _ := doctree.MapAt(doctree.Find(after, doctree.Main), steps[:len(steps)-1]...)
 		switch hasField := parent[steps[len(steps)-1]] != nil; {
 		case hasField && isNewer:
-			return strings.TrimSuffix(fmt.Sprintf("A cluster that was created with Talos 1.14 or later has separate documents. Replace %s "+
+			return strings.TrimSuffix(fmt.Sprintf("A cluster with the configuration form of Talos 1.14 has separate documents. Replace %s "+
 				"with a %s document with %s", f.Field, f.Document, f.Key), " with ")
 		case hasField && slices.ContainsFunc(after, func(d doctree.Document) bool { return doctree.StringAt(d.Body, "kind") == f.Document }):
 			if hint := olderFormHint(f.Document); hint != "" {
@@ -91,4 +92,15 @@ func untyped(c coreconfig.Provider) []doctree.Document {
 	data, _ := encode(c) // The configuration was encoded after each patch.
 	all, _ := doctree.Parse(data)
 	return all
+}
+
+// DocumentForm is the first Talos minor version whose configuration has separate Kubernetes documents.
+const DocumentForm = "v1.14"
+
+// OldestTalos returns the oldest Talos minor version that can read the form of the configuration, or an empty string if all can.
+func (c *Config) OldestTalos() string {
+	if doctree.Find(c.raw(), k8s.KubeletConfig) != nil {
+		return DocumentForm
+	}
+	return ""
 }

@@ -30,6 +30,10 @@ type Input struct {
 	KubeletVersion string
 	// TalosVersion is the desired Talos version, such as v1.13.9.
 	TalosVersion string
+	// JoinVersion is the Talos version that a new machine will run, or empty. After a manual upgrade, it is newer than TalosVersion.
+	JoinVersion string
+	// ConfigVersion is the Talos version to generate the configuration for. If it is empty, the version of the bundle applies.
+	ConfigVersion string
 	// ContractVersion is the Talos version that the machine runs, or empty if it is unknown. The configuration is rendered for the older of
 	// this version and TalosVersion, because Talos rejects unknown fields.
 	ContractVersion string

@@ -88,9 +88,12 @@ func (c *Config) APIServerVersion() string { return versionOf(c.images[1]) }
 // KubeletVersion returns the kubelet version, or an empty string if no version is set.
 func (c *Config) KubeletVersion() string { return versionOf(c.images[0]) }
 
-// NextImages returns the static pod and kubelet images of a desired configuration that a machine does not run yet.
+// NextImages returns the static pod and kubelet images of a desired configuration that a machine does not run yet. running may be nil.
 func NextImages(desired, running *Config) (pods, kubelet []string) {
-	to, from := desired.images, running.images
+	to, from := desired.images, make([]string, len(components))
+	if running != nil {
+		from = running.images
+	}
 	if to[0] != from[0] {
 		kubelet = []string{to[0]}
 	}

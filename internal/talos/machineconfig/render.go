@@ -39,7 +39,8 @@ func Render(in Input) ([]byte, error) {
 	if err != nil {
 		return nil, in.withSubstituteHint(err)
 	}
-	if err := cmp.Or(in.checkFirewall(patched), in.checkEtcdArgs(patched), in.checkEncryptionKeys(generated, patched)); err != nil {
+	err = cmp.Or(in.checkFirewall(patched), in.checkEtcdArgs(patched), in.checkEncryptionKeys(generated, patched), in.checkIssuer(patched))
+	if err != nil {
 		return nil, err
 	}
 	documents := patched.Clone().Documents()

@@ -41,3 +41,12 @@ func (c *Config) Settings() (facts.Settings, error) {
 	}
 	return s, nil
 }
+
+// ComponentArguments returns the arguments that the configuration adds to each Kubernetes component. It is empty if they cannot be read.
+func (c *Config) ComponentArguments() map[string][]string {
+	typed, err := c.Typed()
+	if err != nil {
+		return nil
+	}
+	return componentconfig.Arguments(typed)
+}

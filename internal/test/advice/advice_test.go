@@ -58,6 +58,7 @@ var all = [][]story{
 	configStories,
 	versionStories,
 	upgradeStories,
+	pathStories,
 	manifestStories,
 	topologyStories,
 	inventoryStories,

@@ -33,7 +33,6 @@ import (
 	dynamicfake "k8s.io/client-go/dynamic/fake"
 	"k8s.io/client-go/kubernetes"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
-	"k8s.io/client-go/rest"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/client-go/tools/record"
 	testclock "k8s.io/utils/clock/testing"
@@ -345,6 +344,10 @@ func (a machineClients) Look(ctx context.Context, mg *v1alpha1.TalosMachine) (su
 
 func (a access) Drain() v1alpha1.MachineDrain { return a.Settings.Drain }
 
+func (a machineClients) IntermediateVersions() v1alpha1.IntermediateVersions {
+	return a.Settings.IntermediateVersions
+}
+
 func (a machineClients) ImageFactory() string { return a.Settings.ImageFactory }
 func (a machineClients) KeepsSnapshots() bool { return a.Settings.KeepsSnapshots }
 
@@ -500,5 +503,3 @@ func (w *world) review(path string, of *admissionv1.AdmissionRequest) error {
 	}
 	return nil
 }
-
-func (access) RESTConfig() (*rest.Config, error) { return kit.RESTConfig(nil), nil }

@@ -175,7 +175,7 @@ var outside = []row{
 	{"internal/act.WriteCheckpoint", []string{"internal/controller/taloscluster.external.checkpointTask"}},
 	{"internal/act.Actor.FirstConfig", []string{"internal/controller/talosmachine.external.install", "internal/act.Actor.reinstall"}},
 	{"internal/act.CorrectFirstConfig", []string{"internal/controller/talosmachine.external.correctInstall"}},
-	{"internal/act.Actor.FetchImages", []string{"internal/controller/talosmachine.external.fetchImages"}},
+	{"internal/act.Actor.FetchImages", []string{"internal/controller/talosmachine.external.fetch"}},
 	{
 		"internal/act.Machine.Snapshot",
 		[]string{"internal/controller/talosoperation.storeSnapshot", "internal/controller/talosoperation.fetchDatabase"},

@@ -135,6 +135,7 @@ var layout = map[string]layer{
 
 	"internal/survey": {
 		imports: []string{
+			"internal/versions",
 			"apis/phase", "apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/connect",
 			"internal/decide/checkpoint",
 			"internal/decide/facts", "internal/decide/identity", "internal/decide/installer", "internal/decide/machinepolicy",
@@ -176,14 +177,28 @@ var layout = map[string]layer{
 		never: both(noKubernetes, noGRPC),
 	},
 	"internal/talos/componentconfig": {
-		imports: []string{"internal/decide/facts"},
+		imports: []string{"internal/compat", "internal/decide/facts"},
 		never:   both(noKubernetes, noGRPC),
+	},
+	"internal/talos/machineconfig/convert": {imports: []string{"internal/yamlnode"}, never: both(noKubernetes, noGRPC)},
+	"internal/yamlnode":                    {},
+	"internal/decide/versionpath":          {imports: []string{"internal/compat"}},
+	"internal/versions": {
+		imports: []string{"apis/v1alpha1", "internal/compat", "internal/decide/versionpath"}, never: both(noTalosAPI, noReconcile),
+	},
+	"internal/ichorctl/rewrite": {
+		imports: []string{
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/talos/machineconfig",
+			"internal/talos/machineconfig/convert", "internal/yamlnode",
+		},
+		never: both(noTalosAPI, noReconcile),
 	},
 	"internal/redact":   {never: both(noKubernetes, noTalosAPI)},
 	"internal/eviction": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/compat":   {never: both(noKubernetes, both(noTalosAPI, noGRPC))},
 	"internal/spec": {
 		imports: []string{
+			"internal/versions",
 			"apis/v1alpha1", "internal/compat", "internal/decide/installer", "internal/decide/rules", "internal/decide/step",
 			"internal/imagefactory", "internal/sandbox", "internal/schedule", "internal/talos/address", "internal/talos/machineconfig",
 		},
@@ -205,6 +220,7 @@ var layout = map[string]layer{
 	"internal/quota":           {},
 	"internal/validation": {
 		imports: []string{
+			"internal/versions",
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/crd", "internal/decide/installer",
 			"internal/decide/planner", "internal/decide/rules", "internal/machineclass", "internal/spec", "internal/talos/address",
 			"internal/talos/machineconfig", "internal/talos/pki", "internal/topology/roster",
@@ -264,6 +280,7 @@ var layout = map[string]layer{
 	},
 	"internal/controller/taloscluster": {
 		imports: []string{
+			"internal/compat", "internal/decide/versionpath", "internal/versions",
 			"internal/controller/clusterstate",
 			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/agefile", "internal/connect", "internal/controller/idle",
 			"internal/controller/wiring", "internal/decide/bootstrap", "internal/decide/checkpoint", "internal/decide/deleteguard",
@@ -277,6 +294,7 @@ var layout = map[string]layer{
 	},
 	"internal/controller/talosmachine": {
 		imports: []string{
+			"internal/versions",
 			"internal/decide/service",
 			"apis/phase", "apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/act", "internal/connect",
 			"internal/controller/talosmachine/status", "internal/controller/talosmachine/watch", "internal/controller/wiring",
@@ -330,6 +348,7 @@ var layout = map[string]layer{
 	"internal/kube/optimistic": {never: noTalosAPI},
 	"internal/survey/drift": {
 		imports: []string{
+			"internal/compat", "internal/versions",
 			"apis/phase", "apis/v1alpha1", "internal/decide/configure", "internal/decide/facts", "internal/decide/installer",
 			"internal/decide/link", "internal/decide/rules", "internal/decide/step", "internal/decide/upgrade", "internal/decide/volume",
 			"internal/eviction", "internal/spec", "internal/survey", "internal/talos", "internal/talos/address",
@@ -469,6 +488,7 @@ var layout = map[string]layer{
 	"apis/topology/v1alpha1": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/topology": {
 		imports: []string{
+			"internal/compat", "internal/versions",
 			"internal/state",
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/guard", "internal/decide/planner",
 			"internal/machineclass", "internal/schedule", "internal/talos/address", "internal/topology/roster",
@@ -506,6 +526,7 @@ var layout = map[string]layer{
 	// What people run themselves. It asks machines what they are, and changes nothing on one.
 	"internal/ichorctl": {
 		imports: []string{
+			"internal/decide/versionpath", "internal/ichorctl/rewrite", "internal/versions",
 			"internal/state",
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/agefile", "internal/compat", "internal/connect",
 			"internal/decide/facts", "internal/decide/guard", "internal/decide/operation", "internal/decide/removal",
@@ -545,6 +566,7 @@ var layout = map[string]layer{
 	},
 	"internal/ichorctl/preview": {
 		imports: []string{
+			"internal/talos/machineconfig/convert", "internal/versions",
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/crd", "internal/decide/identity",
 			"internal/decide/installer", "internal/decide/planner", "internal/decide/volume", "internal/imagefactory",
 			"internal/machineclass", "internal/spec", "internal/talos/address", "internal/talos/machineconfig", "internal/talos/pki",

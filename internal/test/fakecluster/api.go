@@ -369,7 +369,7 @@ func (a API) Recover(context.Context) error {
 // PullImage succeeds unless PullFails is set, or the machine lacks its Mirror.
 func (a API) PullImage(_ context.Context, image string, _ talos.ImageStore) error {
 	return a.write("PullImage", func() error {
-		if a.m.PullFails || !bytes.Contains(a.m.Active, a.m.Mirror) {
+		if a.m.PullFails || (a.m.LacksTag != "" && strings.HasSuffix(image, ":"+a.m.LacksTag)) || !bytes.Contains(a.m.Active, a.m.Mirror) {
 			return a.fail("pull an image", talos.Rejected, image+": not found")
 		}
 		return nil

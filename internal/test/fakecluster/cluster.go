@@ -21,7 +21,6 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	kubefake "k8s.io/client-go/kubernetes/fake"
-	"k8s.io/client-go/rest"
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/utils/clock"
 
@@ -327,6 +326,3 @@ func (a Access) Objects() (dynamic.Interface, error) {
 
 // Drain returns no drain defaults.
 func (Access) Drain() v1alpha1.MachineDrain { return v1alpha1.MachineDrain{} }
-
-// RESTConfig returns the configuration for a cluster without objects of removed APIs.
-func (Access) RESTConfig() (*rest.Config, error) { return kit.RESTConfig(nil), nil }

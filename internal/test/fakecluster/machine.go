@@ -95,6 +95,7 @@ type Machine struct {
 	SurvivesReset  bool          // a reset only reboots
 	PlatformConfig bool          // the platform supplies the configuration again after a reset
 	PullFails      bool          // the registry has no image
+	LacksTag       string        // the registry has no image with this tag
 	Mirror         []byte        // if set, pulls fail unless the active configuration contains these bytes
 	Rejects        string        // the error of the installer or of an etcd recovery
 	FailsEarly     bool          // the installer fails before it changes the default boot entry

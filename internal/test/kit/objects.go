@@ -24,6 +24,10 @@ func Objects(s *runtime.Scheme, all ...runtime.Object) *dynamicfake.FakeDynamicC
 		{Group: "tuppr.home-operations.com", Version: "v1alpha1", Resource: "talosupgrades"}:      "TalosUpgradeList",
 		{Group: "tuppr.home-operations.com", Version: "v1alpha1", Resource: "kubernetesupgrades"}: "KubernetesUpgradeList",
 		{Group: "upgrade.cattle.io", Version: "v1", Resource: "plans"}:                            "PlanList",
+
+		{Group: "resource.k8s.io", Version: "v1alpha3", Resource: "podschedulingcontexts"}: "PodSchedulingContextList",
+		{Group: "scheduling.k8s.io", Version: "v1alpha2", Resource: "podgroups"}:           "PodGroupList",
+		{Group: "scheduling.k8s.io", Version: "v1alpha2", Resource: "workloads"}:           "WorkloadList",
 	}, all...)
 }
 

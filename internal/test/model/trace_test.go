@@ -13,6 +13,8 @@ const (
 	does
 	marks
 	crashes
+	// isDescribed means that the reason is the whole sentence.
+	isDescribed
 
 	leaves
 	leaveEnds
@@ -176,6 +178,8 @@ func (a action) String() string {
 	}
 	who, name := string(rune('A'+a.replica)), fmt.Sprintf("m%d", a.machine+1)
 	switch a.verb {
+	case isDescribed:
+		return a.reason
 	case crashes:
 		return fmt.Sprintf("replica %s is killed and starts again", who)
 	case looks:

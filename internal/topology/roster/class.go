@@ -25,6 +25,7 @@ type Group struct {
 	// installer is the one that the machines of the group inherit. talos is the version in the spec, which may be empty.
 	installer *v1alpha1.Installer
 	talos     string
+	updates   v1alpha1.WorkerUpdates
 }
 
 // ClassGroups returns the groups that use a class: the control plane first, then the pools in spec order.
@@ -35,6 +36,7 @@ func ClassGroups(s topology.TalosTopologySpec) []Group {
 			g.RepairAfter, g.MaxUnhealthy = g.Repair.After.Duration, g.Repair.MaxUnhealthy
 		}
 		g.installer, g.talos = cmp.Or(g.Settings.Installer, s.Installer), s.Versions.Normalized().Talos
+		g.PinnedTalos = v1alpha1.NormalizeVersion(g.updates.Versions.Talos)
 		out = append(out, g)
 	}
 	if c := s.ControlPlanes; c.From != nil {
@@ -43,7 +45,7 @@ func ClassGroups(s topology.TalosTopologySpec) []Group {
 	for _, p := range s.Pools {
 		if p.From != nil && p.From.Class != "" {
 			from := topology.ClassSource{Class: p.From.Class, Parameters: p.From.Parameters}
-			add(Group{Settings: p.Settings, From: from, Repair: p.Repair}, planner.Worker, p.Name, ptr.Deref(p.Replicas, 0))
+			add(Group{Settings: p.Settings, From: from, Repair: p.Repair, updates: p.WorkerUpdates}, planner.Worker, p.Name, ptr.Deref(p.Replicas, 0))
 		}
 	}
 	return out
@@ -136,7 +138,7 @@ func FromClass(g Group, m topology.Machine, class machineclass.Settings) Machine
 	}
 
 	p := parameters(settings, m, v1alpha1.MachineRole(g.Role))
-	p.Reset.Disposable = p.Reset.Disposable || class.DestroysDisk
+	p.Reset.Disposable, p.WorkerUpdates = p.Reset.Disposable || class.DestroysDisk, g.updates
 
 	return Machine{Name: m.Name, Role: p.Role, Pool: g.Pool, Class: g.Class, Parameters: p}
 }

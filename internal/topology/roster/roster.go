@@ -71,6 +71,7 @@ func Cluster(s topology.TalosTopologySpec) v1alpha1.TalosClusterParameters {
 		Endpoint:      s.Endpoint,
 		ControlPlane:  v1alpha1.ControlPlaneParameters{Count: s.ControlPlanes.Count},
 		Versions:      s.Versions,
+		ConfigVersion: s.ConfigVersion,
 		Installer:     s.Installer,
 		Network:       s.Network,
 		CertSANs:      s.CertSANs,
@@ -97,7 +98,7 @@ func List(s topology.TalosTopologySpec) []Machine {
 	for _, p := range s.Pools {
 		for _, m := range p.Machines {
 			out = append(out,
-				Machine{Name: m.Name, Role: v1alpha1.RoleWorker, Pool: p.Name, Parameters: parameters(p.Settings, m, v1alpha1.RoleWorker)})
+				Machine{Name: m.Name, Role: v1alpha1.RoleWorker, Pool: p.Name, Parameters: workerParameters(p, m)})
 		}
 	}
 	return out
@@ -105,10 +106,16 @@ func List(s topology.TalosTopologySpec) []Machine {
 
 // FromInventory returns the machine for an inventory entry in a pool. Its name combines the pool name and the entry name.
 func FromInventory(p topology.Pool, m v1alpha1.InventoryMachine) Machine {
-	return Machine{Name: p.Name + "-" + m.Name, Role: v1alpha1.RoleWorker, Pool: p.Name, Parameters: parameters(p.Settings, topology.Machine{
+	return Machine{Name: p.Name + "-" + m.Name, Role: v1alpha1.RoleWorker, Pool: p.Name, Parameters: workerParameters(p, topology.Machine{
 		Address: m.Address, Approved: m.Approved, UUID: m.UUID, MaintenanceFingerprint: m.MaintenanceFingerprint, Zone: m.Zone,
 		MaintenanceAddress: m.MaintenanceAddress, HardwareAddress: m.HardwareAddress,
-	}, v1alpha1.RoleWorker)}
+	})}
+}
+
+func workerParameters(p topology.Pool, m topology.Machine) v1alpha1.TalosMachineParameters {
+	all := parameters(p.Settings, m, v1alpha1.RoleWorker)
+	all.WorkerUpdates = p.WorkerUpdates
+	return all
 }
 
 // parameters returns the parameters of a machine. Its own settings override those of its pool.

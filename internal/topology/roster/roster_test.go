@@ -67,7 +67,9 @@ func TestEveryFieldCanBeSet(t *testing.T) {
 		got = append(got, unset(reflect.ValueOf(m.Parameters), string(m.Role))...)
 	}
 	// The composition function refers each machine to the cluster that it composes.
-	want := []string{"controlplane.ClusterRef", "controlplane.ClusterSelector", "worker.ClusterRef", "worker.ClusterSelector"}
+	want := []string{
+		"controlplane.ClusterRef", "controlplane.ClusterSelector", "controlplane.WorkerUpdates", "worker.ClusterRef", "worker.ClusterSelector",
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("fields that a topology cannot set: -want, +got:\n%s", diff)
 	}

@@ -37,6 +37,7 @@ func Size(name string, s topology.TalosTopologySpec) int {
 			return
 		}
 		p := parameters(pool.Settings, m, v1alpha1.RoleControlPlane)
+		p.WorkerUpdates = pool.WorkerUpdates
 		one := objectOverhead + 3*len(name) + 2*len(m.Name) + len(pool.Name)
 		one += fieldOverhead * (len(p.Vars) + len(p.Node.Labels) + len(p.Node.Annotations) + len(p.Node.Taints))
 		for _, patch := range p.ConfigPatches {

@@ -176,6 +176,16 @@ spec:
                       <= 262144)'
                 maxItems: 64
                 type: array
+              configVersion:
+                description: |-
+                  ConfigVersion is the Talos minor version whose configuration form and defaults the machines get, such as v1.14. An upgrade does not
+                  change it. Raise it in a separate edit after the upgrade, with `ichorctl convert`. That reboots every machine. Default:
+                  secretsRef.talosVersion, or the Talos version that the cluster was created with.
+                maxLength: 16
+                type: string
+                x-kubernetes-validations:
+                - message: must be a Talos minor version, such as v1.14
+                  rule: self.matches('^v1[.][0-9]{1,3}$')
               controlPlanes:
                 description: ControlPlanes specifies the control plane nodes and their
                   common settings. Required.
@@ -2426,6 +2436,20 @@ spec:
                           x-kubernetes-list-type: set
                       type: object
                       x-kubernetes-map-type: atomic
+                    rollout:
+                      description: 'Rollout limits how many workers of a pool are
+                        updated at the same time. Default: the limit of the cluster.'
+                      properties:
+                        maxUnavailable:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          description: |-
+                            MaxUnavailable replaces rollout.maxUnavailable of the cluster: 1 to 1000, or a percentage of the workers in the same pool, such as
+                            10%. A worker starts only while fewer workers of the cluster are being updated. Default: the value of the cluster.
+                          maxLength: 4
+                          x-kubernetes-int-or-string: true
+                      type: object
                     unreachable:
                       description: |-
                         Unreachable configures how a removal handles an unreachable machine. The value on a machine replaces that of its pool or
@@ -2449,6 +2473,18 @@ spec:
                         which replaces that of spec.vars.
                       maxProperties: 64
                       nullable: true
+                      type: object
+                    versions:
+                      description: 'Versions keeps a worker on an earlier Talos version
+                        than its cluster. Default: the version of the cluster.'
+                      properties:
+                        talos:
+                          description: |-
+                            Talos is the newest Talos version that a worker gets, such as v1.13.9. It can be one minor version behind the cluster, and must support
+                            its Kubernetes version. It never downgrades a machine. Default: no limit.
+                          maxLength: 128
+                          pattern: ^v?1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$
+                          type: string
                       type: object
                   required:
                   - name
@@ -2724,9 +2760,8 @@ spec:
                   talosVersion:
                     description: |-
                       TalosVersion is the Talos version that the cluster was originally created with, such as v1.9.0. The provider generates machine
-                      configurations for that version, so newer defaults do not change the imported machines. Keep it when you upgrade Talos, because a
-                      change can reboot every machine. Default: the version in a file from `ichorctl export`, or else detected from the running
-                      configuration.
+                      configurations for that version, so newer defaults do not change the imported machines. Keep it when you upgrade Talos.
+                      configVersion takes precedence. Default: the version in a file from `ichorctl export`, or else detected from the running configuration.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:
@@ -2792,8 +2827,8 @@ spec:
                 properties:
                   kubernetes:
                     description: |-
-                      Kubernetes is the desired Kubernetes version, such as v1.35.4. Upgrade by one minor version at a time. The minor version cannot be
-                      downgraded. Required.
+                      Kubernetes is the desired Kubernetes version, such as v1.35.4. The provider upgrades through each minor version before it. The
+                      minor version cannot be downgraded. Required.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:
@@ -2801,8 +2836,8 @@ spec:
                       rule: self.matches('^v?1[.][0-9]+[.][0-9]+(-[0-9A-Za-z.-]+)?$')
                   talos:
                     description: |-
-                      Talos is the desired Talos version, such as v1.13.9. Upgrade by one minor version at a time. To downgrade, use a TalosOperation of
-                      kind Rollback. Required.
+                      Talos is the desired Talos version, such as v1.13.9. The provider upgrades through each minor version before it. To downgrade,
+                      use a TalosOperation of kind Rollback. Required.
                     maxLength: 128
                     type: string
                     x-kubernetes-validations:

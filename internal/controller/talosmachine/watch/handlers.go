@@ -189,7 +189,8 @@ func rolloutProgressed() predicate.Predicate {
 			was, is := before.Status.AtProvider.Config, after.Status.AtProvider.Config
 			edited := before.GetGeneration() != after.GetGeneration() || meta.IsPaused(before) != meta.IsPaused(after)
 			return edited || was.PullFailed != is.PullFailed || waits(before) && !waits(after) ||
-				slices.Contains(synced, is.State) && (!slices.Contains(synced, was.State) || was.ClusterGeneration != is.ClusterGeneration)
+				slices.Contains(synced, is.State) && (!slices.Contains(synced, was.State) || was.ClusterGeneration != is.ClusterGeneration ||
+					was.Path != is.Path)
 		},
 	}
 }

@@ -35,8 +35,7 @@ var unpatchable = []doctree.Path{
 	{"DiscoveryIdentityConfig"},
 	{"KubeAPIServerCAConfig"},
 	{"KubeAggregatorCAConfig"},
-	{"KubeServiceAccountConfig"},
-	{"KubeEtcdEncryptionConfig"},
+	{"KubeServiceAccountConfig", "issuer", "privateKey"},
 	{"UnattendedInstallConfig", "installer", "image"},
 }
 
