@@ -3,6 +3,7 @@ package e2etalos
 import (
 	"context"
 	"errors"
+	"slices"
 
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
@@ -12,14 +13,17 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 )
 
-// talosUpgrade verifies an upgrade from the previous minor Talos version, a power cut and a rollback, on one control plane node.
+// talosUpgrade verifies an upgrade from the previous minor Talos version, a power cut, the conversion of the configuration form
+// and a rollback, on one control plane node.
 var talosUpgrade = scenario{
 	name: "talos-upgrade", profile: previousMinor, guests: []guest.Spec{{PreviousMinor: true}},
-	checks: func(s *suite) []probe.Check { return append(s.installationChecks(), s.talosUpgradeChecks()...) },
+	checks: func(s *suite) []probe.Check {
+		return slices.Concat(s.installationChecks(), s.talosUpgradeChecks(), s.conversionChecks(), s.rollbackChecks())
+	},
 }
 
 func (s *suite) talosUpgradeChecks() []probe.Check {
-	current, next := s.artifacts.PreviousTalos, s.artifacts.Talos
+	next := s.artifacts.Talos
 	return []probe.Check{
 		{
 			Name: "the machine runs Talos " + next + " after the upgrade",
@@ -33,6 +37,12 @@ func (s *suite) talosUpgradeChecks() []probe.Check {
 			Name: "it boots Talos " + next + " after a power cut, while the provider is stopped",
 			Run:  steps(s.afterPowerCut(s.onAll(runsTalos(next))), s.healthy()),
 		},
+	}
+}
+
+func (s *suite) rollbackChecks() []probe.Check {
+	current := s.artifacts.PreviousTalos
+	return []probe.Check{
 		{
 			Name: "the machine runs Talos " + current + " after an etcd downgrade and a Rollback operation",
 			Run: steps(
