@@ -4,21 +4,22 @@ package faults
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
-	"strings"
 	"testing"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 	"github.com/maesh/provider-ichor/internal/test/simulator"
 )
 
 func TestAllFaults(t *testing.T) { runCatalog(t, true) }
 
-// TestThreeMinors: control planes that run three minor versions of Talos are one cluster, as in an estate that is upgraded over weeks. The
-// one that was left behind skips no version, and is told the way.
-func TestThreeMinors(t *testing.T) {
+// TestPathWaitsForAllMachines checks that a machine that cannot be changed stops a path before it would be two minor versions behind.
+func TestPathWaitsForAllMachines(t *testing.T) {
 	w := newWorld(t)
 	w.declareCluster(declared)
 	w.declareTalos("v1.12.11")
@@ -33,30 +34,20 @@ func TestThreeMinors(t *testing.T) {
 	w.run(names, "v1.12.11", "v1.12.11", "v1.12.11")
 
 	w.mayChange("cp-3", false)
-	w.declareTalos("v1.13.10")
-	w.upgraded("cp-1", "v1.13.10")
-	w.upgraded("cp-2", "v1.13.10")
-	w.mayChange("cp-2", false)
 	w.declareTalos("v1.14.1")
-	w.upgraded("cp-1", "v1.14.1")
-	w.run(names, "v1.14.1", "v1.13.10", "v1.12.11")
-
-	w.mayChange("cp-3", true)
-	w.eventually("cp-3 is told the way", func(ctx context.Context) error {
-		m, err := w.machine(ctx, "cp-3")
+	w.upgraded("cp-1", "v1.13.9")
+	w.upgraded("cp-2", "v1.13.9")
+	w.eventually("the cluster names cp-3", func(ctx context.Context) error {
+		c, err := w.cluster(ctx)
 		if err != nil {
 			return err
 		}
-		if c := m.GetCondition(v1alpha1.TypeConfigApplied); c.Reason != reasons.ConfigRejected || !strings.Contains(c.Message, "v1.13") {
-			return fmt.Errorf("it says %s: %s", c.Reason, c.Message)
-		}
-		return nil
+		return errors.Join(probe.RolledOut(c, corev1.ConditionFalse, reasons.PathBlocked),
+			probe.ContainsAll(c.GetCondition(v1alpha1.TypeRolledOut).Message, "cp-3"))
 	})
-	w.declareTalos("v1.13.10")
-	w.upgraded("cp-3", "v1.13.10")
-	w.run(names, "v1.14.1", "v1.13.10", "v1.13.10")
-	w.mayChange("cp-2", true)
-	w.declareTalos("v1.14.1")
+	w.run(names, "v1.13.9", "v1.13.9", "v1.12.11")
+
+	w.mayChange("cp-3", true)
 	for _, name := range names {
 		w.upgraded(name, "v1.14.1")
 	}

@@ -3,6 +3,7 @@
 package crashsweep
 
 import (
+	"context"
 	"errors"
 	"net/netip"
 	"strings"
@@ -16,15 +17,13 @@ import (
 // TestKill runs each job in its own lab: once without a kill, and once for each fixed kill point. It needs the programs of make build.
 func TestKill(t *testing.T) {
 	t.Chdir(kit.Path())
+	t.Run("path", testPath)
 	for _, name := range Jobs() {
 		if !slow.HasPart(t.Name() + "/" + name) {
 			t.Errorf("no part runs the job %s", name)
 		}
 		t.Run(name, func(t *testing.T) {
-			s := newSweep(Options{
-				Jobs: []string{name}, Subnet: netip.MustParsePrefix(DefaultSubnet), Out: t.Output(),
-				Lab: lab.Options{Root: ".", Bin: "bin", Logs: ".cache/kill-logs/" + name, Out: t.Output()},
-			})
+			s := startSweep(t, name)
 			j := s.newJob(name, Plain)
 			check := func(t *testing.T, err error) {
 				t.Helper()
@@ -35,13 +34,7 @@ func TestKill(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			defer func() {
-				if err := s.stop(t.Failed()); err != nil {
-					t.Error(err)
-				}
-			}()
 			ctx := t.Context()
-			check(t, s.start(ctx))
 			reference, err := s.runJob(ctx, variant{}, j, killPoint{})
 			check(t, err)
 			for _, f := range fixedPoints(reference.writes) {
@@ -51,4 +44,23 @@ func TestKill(t *testing.T) {
 			}
 		})
 	}
+}
+
+func startSweep(t *testing.T, job string) *sweep {
+	t.Helper()
+	s := newSweep(Options{
+		Jobs: []string{job}, Subnet: netip.MustParsePrefix(DefaultSubnet), Out: t.Output(),
+		Lab: lab.Options{Root: ".", Bin: "bin", Logs: ".cache/kill-logs/" + job, Out: t.Output()},
+	})
+	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
+	t.Cleanup(func() {
+		defer cancel()
+		if err := s.stop(t.Failed()); err != nil {
+			t.Error(err)
+		}
+	})
+	if err := s.start(ctx); err != nil {
+		t.Fatal(err)
+	}
+	return s
 }

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
 	"github.com/maesh/provider-ichor/internal/test/lab/s3"
@@ -57,6 +58,8 @@ type sweep struct {
 	joined, hired, changed int
 	// upgrades and kubernetesUpgrades count the versions that were declared after the first.
 	upgrades, kubernetesUpgrades int
+	// fixedVersions replaces those versions, if it is set.
+	fixedVersions v1alpha1.ClusterVersions
 }
 
 func newSweep(o Options) *sweep { return &sweep{o: o, killSwitch: &killSwitch{}, history: &history{}} }

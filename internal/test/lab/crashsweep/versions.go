@@ -1,6 +1,7 @@
 package crashsweep
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -25,10 +26,10 @@ const (
 
 // versions that are declared now. They only ever go up, one patch at a time.
 func (s *sweep) versions() v1alpha1.ClusterVersions {
-	return v1alpha1.ClusterVersions{
+	return cmp.Or(s.fixedVersions, v1alpha1.ClusterVersions{
 		Talos:      fmt.Sprintf("v1.13.%d", firstTalos+s.upgrades),
 		Kubernetes: fmt.Sprintf("v1.35.%d", firstKubernetes+s.kubernetesUpgrades),
-	}
+	})
 }
 
 func (s *sweep) upgrade(ctx context.Context) (request, error) {

@@ -184,7 +184,7 @@ func (d *Demo) upgradeKubernetes(ctx context.Context) error {
 	var early error
 	_, err = d.rollOut(ctx, probe.CallApply, func(ctx context.Context) error { return d.setVersion(ctx, "kubernetes", nextKubernetes) },
 		func(ctx context.Context) error {
-			if early = probe.VersionSkew(ctx, kube, nextKubernetes); early != nil {
+			if early = probe.VersionSkew(ctx, kube); early != nil {
 				return nil //nolint:nilerr // Stop polling; the error is returned below.
 			}
 			return d.checkRollout(ctx, corev1.ConditionTrue, reasons.AllUpdated)

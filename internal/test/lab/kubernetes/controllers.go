@@ -83,6 +83,9 @@ type SchedulerOptions struct {
 
 	// Probes is the address of /readyz. If it is set, the scheduler is one of several and takes part in a leader election.
 	Probes netip.AddrPort
+
+	// Args are additional arguments.
+	Args []string
 }
 
 // StartScheduler starts kube-scheduler. It returns at once.
@@ -99,10 +102,10 @@ func StartScheduler(o SchedulerOptions) (*Process, error) {
 		Name: "kube-scheduler",
 		Path: o.Binary,
 		Log:  filepath.Join(o.Dir, "kube-scheduler.log"),
-		Args: []string{
+		Args: append([]string{
 			"--kubeconfig=" + files["kubeconfig"], fmt.Sprintf("--leader-elect=%t", o.Probes.IsValid()),
 			"--bind-address=127.0.0.1", fmt.Sprintf("--secure-port=%d", o.Probes.Port()),
-		},
+		}, o.Args...),
 	})
 }
 

@@ -135,6 +135,13 @@ func kubernetes(name, size string, asks ...string) Tool {
 	}
 }
 
+// Kubernetes137 returns kube-apiserver or kube-scheduler of Kubernetes 1.37. Only the test of upgrade paths builds them.
+func Kubernetes137(name string) Tool {
+	t := kubernetes(name, "about 5 minutes")
+	t.Dir += "-1.37"
+	return t
+}
+
 func crossplane(name, dir, module, size string) Tool {
 	return Tool{Name: name, Dir: dir, Package: module + "/cmd/crossplane", Module: module, LDFlags: crossplaneVersion, Size: size}
 }

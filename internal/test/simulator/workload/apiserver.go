@@ -239,12 +239,7 @@ func (c *Cluster) startAPIServer(ctx context.Context, spec APIServer, at, etcd n
 	if c.o.Still { // It taints each new Node until the node controller has looked at it, at twenty a second.
 		args = append(args, "--disable-admission-plugins=TaintNodesByCondition")
 	}
-	binary := c.o.Tools.APIServer
-	if dir, ok := c.o.Tools.Releases[spec.Version]; ok {
-		binary = filepath.Join(dir, "kube-apiserver")
-	} else {
-		args = append(args, emulated(spec.Version)...)
-	}
+	binary, emulation := c.program(c.o.Tools.APIServer, spec.Version)
 	return labkube.StartAPIServer(ctx, labkube.APIServerOptions{
 		Binary:          binary,
 		Dir:             filepath.Join(c.o.Dir, spec.Name),
@@ -255,8 +250,16 @@ func (c *Cluster) startAPIServer(ctx context.Context, spec APIServer, at, etcd n
 		ServiceCIDRs:    c.o.ServiceSubnets,
 		Names:           append([]string{c.o.Endpoint.Addr().String()}, c.o.Names...),
 		ServiceAccounts: true,
-		Args:            slices.Concat(args, portable(spec.Args)),
+		Args:            slices.Concat(args, emulation, portable(spec.Args)),
 	})
+}
+
+// program returns the real release of a Kubernetes program, or else the default program with the arguments that emulate that version.
+func (c *Cluster) program(standard, version string) (binary string, args []string) {
+	if dir, ok := c.o.Tools.Releases[version]; ok {
+		return filepath.Join(dir, filepath.Base(standard)), nil
+	}
+	return standard, emulated(version)
 }
 
 // Minor versions that the program can serve as: its own, and three before.

@@ -46,9 +46,8 @@ func (c *Cluster) setScheduler(node string, pods []StaticPod) {
 	s := &scheduler{hash: pods[i].Hash, stop: stop}
 	c.schedulers[node] = s
 	// Like KubePrism, the configuration leads to any healthy API server.
-	o := labkube.SchedulerOptions{
-		Binary: filepath.Join(c.o.Tools.Releases[version], schedulerName), Dir: filepath.Join(c.o.Dir, node), Config: c.config,
-	}
+	o := labkube.SchedulerOptions{Dir: filepath.Join(c.o.Dir, node), Config: c.config}
+	o.Binary, o.Args = c.program(c.o.Tools.Scheduler, version)
 	c.running.Go(func() {
 		for ; ctx.Err() == nil; pause(ctx, restartDelay) {
 			if err := s.run(ctx, o); err != nil {
