@@ -11,8 +11,6 @@ import (
 
 // TestKubernetesUpgradePath has a cluster whose status tells what runs, changed directly and by its topology.
 func TestKubernetesUpgradePath(t *testing.T) {
-	const behind = "Kubernetes v1.33.4 is running and can only be upgraded by one minor version at a time. Set a 1.34 version next, " +
-		"and continue when all machines run it"
 	cases := map[string]struct {
 		reason       string
 		declared, to string
@@ -28,7 +26,6 @@ func TestKubernetesUpgradePath(t *testing.T) {
 			to:           "v1.35.4",
 			runs:         []string{"v1.33.4"},
 			bootstrapped: true,
-			refusal:      behind,
 		},
 		"HalfWay": {
 			reason:       "one machine is behind",
@@ -36,14 +33,13 @@ func TestKubernetesUpgradePath(t *testing.T) {
 			to:           "v1.35.4",
 			runs:         []string{"v1.33.4", "v1.34.1"},
 			bootstrapped: true,
-			refusal:      behind,
 		},
-		"TwoMinorsUnknown": {
-			reason:       "no machine has told yet, and there is a cluster",
-			declared:     "v1.33.4",
-			to:           "v1.35.4",
+		"BackUnknown": {
+			reason:       "the cluster exists, but no machine has reported its version",
+			declared:     "v1.34.1",
+			to:           "v1.33.4",
 			bootstrapped: true,
-			refusal:      behind,
+			refusal:      "Kubernetes v1.34.1 is already running and cannot be downgraded",
 		},
 		"Back": {
 			reason:       "an older API server",
@@ -123,13 +119,16 @@ func TestTalosUpgradePath(t *testing.T) {
 		},
 		"TwoMinors": {
 			reason: "a minor left out", declared: of{Talos: "v1.12.4", Kubernetes: "v1.35.4"}, to: of{Talos: "v1.14.0", Kubernetes: "v1.35.4"},
-			runs: seen("v1.12.4", "v1.35.4"), field: "talos",
-			refusal: "Talos v1.12.4 is running and can only be upgraded by one minor version at a time. Set a 1.13 version next, such as " +
-				"v1.13.9",
+			runs: seen("v1.12.4", "v1.35.4"),
 		},
-		"TwoMinorsUnknown": {
-			reason: "no machine has told yet, and there is a cluster", declared: of{Talos: "v1.12.4", Kubernetes: "v1.35.4"},
-			to: of{Talos: "v1.14.0", Kubernetes: "v1.35.4"}, field: "talos", refusal: "Set a 1.13 version next",
+		"NoPath": {
+			reason: "the running version is not supported", declared: of{Talos: "v1.12.4", Kubernetes: "v1.33.4"},
+			to: of{Talos: "v1.14.0", Kubernetes: "v1.33.4"}, runs: seen("v1.10.4", "v1.33.4"), field: "talos",
+			refusal: "Upgrade all machines to Talos 1.11 manually first",
+		},
+		"BackUnknown": {
+			reason: "the cluster exists, but no machine has reported its version", declared: of{Talos: "v1.13.9", Kubernetes: "v1.35.4"},
+			to: of{Talos: "v1.12.4", Kubernetes: "v1.35.4"}, field: "talos", refusal: "Talos v1.13.9 is already running",
 		},
 		"Back": {
 			reason: "an older patch", declared: of{Talos: "v1.13.9", Kubernetes: "v1.35.4"}, to: of{Talos: "v1.13.8", Kubernetes: "v1.35.4"},
@@ -140,21 +139,18 @@ func TestTalosUpgradePath(t *testing.T) {
 			reason: "no machine has gone there yet", declared: of{Talos: "v1.14.1", Kubernetes: "v1.35.4"},
 			to: of{Talos: "v1.13.9", Kubernetes: "v1.35.4"}, runs: seen("v1.13.9", "v1.35.4"),
 		},
-		"KubernetesTooOld": {
-			reason:   "the installer of the new Talos would refuse what runs, though both are declared at once",
+		"KubernetesFirst": {
+			reason:   "the new Talos version needs a newer Kubernetes version",
 			declared: of{Talos: "v1.13.9", Kubernetes: "v1.31.7"}, to: of{Talos: "v1.14.1", Kubernetes: "v1.32.4"},
-			runs: seen("v1.13.9", "v1.31.7"), field: "talos",
-			refusal: "Set a Kubernetes 1.32 version with the current Talos version first",
+			runs: seen("v1.13.9", "v1.31.7"),
 		},
-		"KubernetesTooNew": {
-			reason: "machines that still run the old Talos would refuse it", declared: of{Talos: "v1.13.9", Kubernetes: "v1.35.4"},
-			to: of{Talos: "v1.13.9", Kubernetes: "v1.36.2"}, runs: seen("v1.12.11", "v1.35.4"), field: "kubernetes",
-			refusal: "Talos v1.12.11 is still running and supports Kubernetes 1.30 to 1.35. Set a 1.35 version for now",
+		"TalosFirst": {
+			reason: "the new Kubernetes version needs a newer Talos version", declared: of{Talos: "v1.13.9", Kubernetes: "v1.35.4"},
+			to: of{Talos: "v1.13.9", Kubernetes: "v1.36.2"}, runs: seen("v1.12.11", "v1.35.4"),
 		},
-		"KubernetesUnknown": {
-			reason: "it would be admitted and never begin", declared: of{Talos: "v1.14.1", Kubernetes: "v1.36.2"},
-			to: of{Talos: "v1.14.1", Kubernetes: "v1.37.0"}, runs: seen("v1.14.1", "v1.36.2"), field: "kubernetes",
-			refusal: "does not support upgrades from Kubernetes 1.36 to 1.37. Upgrade the provider first",
+		"NewestKubernetes": {
+			reason: "the default of the newest Talos version", declared: of{Talos: "v1.14.1", Kubernetes: "v1.36.2"},
+			to: of{Talos: "v1.14.1", Kubernetes: "v1.37.0"}, runs: seen("v1.14.1", "v1.36.2"),
 		},
 	}
 	for name, tc := range cases {
