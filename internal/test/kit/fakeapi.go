@@ -17,6 +17,7 @@ import (
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -26,6 +27,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
+	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
 
@@ -60,6 +62,11 @@ func newFakeAPI(t *testing.T, objects []client.Object) *fakeAPI {
 	s.AddKnownTypes(coordinationv1.SchemeGroupVersion, &coordinationv1.Lease{}, &coordinationv1.LeaseList{})
 	if err := v1alpha1.AddToScheme(s); err != nil {
 		t.Fatal(err)
+	}
+	// The fake client would add these kinds at their first use, which races with a read from the tracker.
+	for _, kind := range []string{topology.KindTopology, topology.KindClaim} {
+		s.AddKnownTypeWithName(topology.SchemeGroupVersion.WithKind(kind), &unstructured.Unstructured{})
+		s.AddKnownTypeWithName(topology.SchemeGroupVersion.WithKind(kind+"List"), &unstructured.UnstructuredList{})
 	}
 	m := &fakeAPI{tracker: jsonTracker{clienttesting.NewObjectTracker(s, serializer.NewCodecFactory(s).UniversalDecoder())}}
 	m.WithWatch = fake.NewClientBuilder().WithScheme(s).WithObjectTracker(m.tracker).WithObjects(objects...).
