@@ -238,6 +238,10 @@ generate: ## Regenerate deep copy methods, CRDs, XRDs and the reference pages
 	@$(GEN) crd:crdVersions=v1 paths=./apis/topology/... output:crd:stdout | $(RUN) ./hack/xrd package/configuration
 	@$(RUN) ./hack/reference
 
+.PHONY: fields
+fields: ## Regenerate the list of the configuration fields that each Talos version has added; downloads the schemas
+	@list=$$($(RUN) ./hack/fields v1.12.7 v1.13.9 v1.14.1); echo "$$list" > internal/talos/machineconfig/fields.txt
+
 .PHONY: verify
 verify: generate ## Check the links in the manual, and that the generated files and go.mod are up to date
 	@$(RUN) ./hack/links

@@ -118,6 +118,11 @@ type ControlPlaneParameters struct {
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self in [1, 3, 5]",message="must be 1, 3 or 5"
 	Count int `json:"count"`
+
+	// AllowScheduling lets any pod run on the control plane nodes, by removing their taint. A cluster without workers needs it. Default:
+	// false.
+	// +optional
+	AllowScheduling bool `json:"allowScheduling,omitempty"`
 }
 
 // A ConfigVersion is the Talos minor version that machine configurations are generated for.

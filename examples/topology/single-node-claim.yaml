@@ -9,15 +9,12 @@ spec:
   versions:
     talos: v1.13.9
     kubernetes: v1.35.4
-  # A cluster that is created with Talos 1.14 has a separate document for taints. Use this patch instead:
-  #   {apiVersion: v1alpha1, kind: KubeNodeConfig, taints: {$patch: delete}}
-  configPatches:
-    - scope: ControlPlane
-      inline: |
-        cluster:
-          allowSchedulingOnControlPlanes: true
+  # An upgrade reboots the only machine.
+  rollout:
+    acceptDowntime: true
   controlPlanes:
     count: 1
+    allowScheduling: true
     install:
       disk: /dev/sda
     machines:

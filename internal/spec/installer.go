@@ -33,6 +33,12 @@ func InstallerAt(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory str
 	return i
 }
 
+// HasBuildTag reports whether the installer image of a machine has a tag such as v1.13.9-board.4, which the Talos version in the spec lacks.
+func HasBuildTag(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) bool {
+	i := cmp.Or(ownInstaller(m), c.Spec.ForProvider.Installer)
+	return i != nil && installer.Spec{Version: versions.Pinned(versions.Target(c), m).Talos, Image: i.Image}.HasBuildTag()
+}
+
 func merge(ofCluster, ofMachine *v1alpha1.Installer) (i installer.Spec) {
 	if s, ok := schematicOf(ofCluster.Merge(ofMachine)); ok {
 		return installer.Spec{Schematic: s.ID(), Contents: &installer.Contents{Overlay: s.Overlay.Name, KernelArgs: s.Customization.KernelArgs}}

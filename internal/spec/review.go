@@ -6,8 +6,12 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strconv"
+
+	"k8s.io/utils/ptr"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/decide/rules"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
@@ -24,16 +28,23 @@ func Describe(
 	d := rules.Machine{
 		Settings: settings, Name: m.GetName(), IsWorker: m.Spec.ForProvider.Role == v1alpha1.RoleWorker, Address: addressOf(m),
 		TalosVersion: in.TalosVersion, IsApproved: m.Spec.ForProvider.Approved, Installer: Installer(c, m, "").Image,
+		KubernetesVersion: in.KubernetesVersion,
 	}
 	if endpoint, err := url.Parse(c.Spec.ForProvider.Endpoint); err == nil {
 		d.Endpoint, _ = netip.ParseAddr(endpoint.Hostname())
+		d.EndpointPort, _ = strconv.Atoi(endpoint.Port())
+	}
+	shared, own := c.Spec.ForProvider.Installer, m.Spec.ForProvider.Installer
+	if merged := shared.Merge(own); merged.IsCustomized() {
+		d.Extensions = ptr.Deref(merged.Extensions, nil)
+		d.DropsSchematic = shared != nil && (shared.Image != "" || !installer.IsPlain(shared.Schematic))
 	}
 	if err != nil || len(in.Patches) == 0 {
 		return d, err
 	}
 	d.References, d.Variables = machineconfig.References(in.Patches, config.Bytes), slices.Collect(maps.Keys(variables(c, m)))
 	d.RestrictedLabels = slices.DeleteFunc(slices.Clone(d.Labels), func(key string) bool { return !isRestrictedLabel(key) })
-	d.PatchesImage = in.PatchedImage(config) != ""
+	d.PatchesImage, d.PinnedImages = in.PatchedImage(config) != "", in.PinnedImages(config)
 	if disk, err := config.InstallDisk(); err == nil && !in.SelectsDisk(disk) {
 		d.PatchedDisk = disk.String()
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -87,7 +88,19 @@ func queryMachine(ctx context.Context, a Access, m facts.Machine, source facts.S
 	if id.mode == facts.Maintenance {
 		return machineResponse{live: facts.Of(observeMaintenance(ctx, id))}
 	}
-	return observeConfigured(ctx, id, m.Role, source)
+	response := observeConfigured(ctx, id, m.Role, source)
+	if live, isKnown := response.live.Get(); isKnown && m.HasBuildTag {
+		response.live = facts.Of(WithoutBuild(live))
+	}
+	return response
+}
+
+// WithoutBuild gives a machine the Talos release that its image is built from. A version with a suffix would count as an earlier one.
+func WithoutBuild(live facts.Live) facts.Live {
+	if version, isKnown := live.TalosVersion.Get(); isKnown {
+		live.TalosVersion = facts.Of(installer.WithoutBuild(version))
+	}
+	return live
 }
 
 // observeMaintenance reads the Talos version of a machine in maintenance mode, which serves few other calls.

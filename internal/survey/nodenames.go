@@ -50,18 +50,22 @@ func uuidOf(m *facts.Machine, object *v1alpha1.TalosMachine) string {
 // markHostnames records, for each machine, the other approved machines of the cluster that specify the same hostname. Machines whose
 // removal is complete are ignored.
 func (o *objects) markHostnames() {
-	members := map[string][]string{}
+	byLabel := map[string][]int{}
 	for i, m := range o.machines {
 		if m.Approved && !m.Removed {
-			members[o.declared[i].ShortHostname()] = append(members[o.declared[i].ShortHostname()], m.Name)
+			byLabel[o.declared[i].ShortHostname()] = append(byLabel[o.declared[i].ShortHostname()], i)
 		}
 	}
 	for i := range o.machines {
 		m := &o.machines[i]
-		m.SameHostname = nil
-		for _, other := range members[o.declared[i].ShortHostname()] {
-			if other != m.Name {
-				m.SameHostname = append(m.SameHostname, other)
+		m.SameHostname, m.SameLabel = nil, nil
+		for _, k := range byLabel[o.declared[i].ShortHostname()] {
+			switch other := &o.machines[k]; {
+			case k == i:
+			case m.Role == facts.Worker && other.Role == facts.Worker && o.declared[i].Hostname() != o.declared[k].Hostname():
+				m.SameLabel = append(m.SameLabel, other.Name)
+			default:
+				m.SameHostname = append(m.SameHostname, other.Name)
 			}
 		}
 	}

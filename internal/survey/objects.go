@@ -21,6 +21,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/identity"
 	"github.com/maesh/provider-ichor/internal/identify"
+	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 	"github.com/maesh/provider-ichor/internal/versions"
 )
@@ -164,6 +165,7 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 	if o.cluster != nil {
 		path := versions.Revision(versions.Recorded(o.cluster))
 		for i, m := range o.declared {
+			o.machines[i].HasBuildTag = spec.HasBuildTag(o.cluster, m)
 			earlier := &o.machines[i].Previous
 			earlier.Outgrown = earlier.Talos != "" &&
 				compat.CheckTalosUnder(o.cluster.Status.AtProvider.Versions.Kubernetes, earlier.Talos) != nil

@@ -220,6 +220,11 @@ spec:
                     description: ControlPlane specifies the size of the control plane.
                       Required.
                     properties:
+                      allowScheduling:
+                        description: |-
+                          AllowScheduling lets any pod run on the control plane nodes, by removing their taint. A cluster without workers needs it. Default:
+                          false.
+                        type: boolean
                       count:
                         description: |-
                           Count is the number of control plane nodes: 1, 3 or 5. An even count would not add fault tolerance. The provider refuses a removal

@@ -163,6 +163,11 @@ type ControlPlanes struct {
 	// +kubebuilder:validation:XValidation:rule="self in [1, 3, 5]",message="must be 1, 3 or 5"
 	Count int `json:"count"`
 
+	// AllowScheduling lets any pod run on the control plane nodes, by removing their taint. A cluster without workers needs it. Default:
+	// false.
+	// +optional
+	AllowScheduling bool `json:"allowScheduling,omitempty"`
+
 	Settings `json:",inline"`
 
 	// From specifies a TalosMachineClass that creates VMs when fewer machines than count are listed. The machines are named cp-1, cp-2 and

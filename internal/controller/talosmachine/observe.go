@@ -21,6 +21,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/conditions"
+	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/survey/drift"
 	"github.com/maesh/provider-ichor/internal/talos"
@@ -181,6 +182,9 @@ func (e *external) observeMachine(ctx context.Context, mg *v1alpha1.TalosMachine
 		return cmp.Or(e.observeUnreachable(ctx, mg, err), pinErr)
 	}
 	first := identify.Pins(mg).IsFirst(o.Sighting())
+	if e.cluster != nil && spec.HasBuildTag(e.cluster, mg) {
+		o.Live = survey.WithoutBuild(o.Live)
+	}
 	e.observed.Observation = o
 	status.SetLive(mg, e.cluster, o)
 	e.setStorageStatus(ctx, mg, o)

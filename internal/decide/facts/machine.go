@@ -14,6 +14,8 @@ type Machine struct {
 	SameMachine []string
 	// SameHostname lists the other approved machines of the cluster that have the same hostname in their spec, sorted by name.
 	SameHostname []string
+	// SameLabel is like SameHostname for two workers whose hostnames differ only in their domain.
+	SameLabel []string
 	// Nodename is the Node name that the machine reports, or else the current or last known name of its Node. It is empty if the machine is
 	// in maintenance mode or never had a Node. It does not prove that a Node belongs to the machine.
 	Nodename string
@@ -85,6 +87,8 @@ type Declared struct {
 	// PinnedTalos is the newest Talos version that a worker may get, or empty. MaxConcurrent replaces that of the cluster, unless it is zero.
 	PinnedTalos   string
 	MaxConcurrent int
+	// HasBuildTag is true if the machine may add the suffix of its installer tag to its Talos version.
+	HasBuildTag bool
 	// HasVM is true if a topology has created the machine as a VM, which it deletes after the TalosMachine.
 	HasVM bool
 }

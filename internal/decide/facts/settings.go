@@ -23,6 +23,18 @@ type Settings struct {
 	// ExperimentalEtcdArgs are the etcd flags that etcd 3.7 does not have.
 	ExperimentalEtcdArgs []string
 	Unusable             []UnusableSetting
+	// Doubtful describes the settings that are probably unusable.
+	Doubtful []string
+	// ExtensionServices and EtcFiles are the names of the ExtensionServiceConfig and EtcFileConfig documents.
+	ExtensionServices, EtcFiles []string
+	// APIPort is the port of the API server on a control plane node.
+	APIPort int
+	// SelectsNodeIP is true if the configuration restricts the address of the Node, and SelectsEtcdIP if it does so for etcd.
+	SelectsNodeIP, SelectsEtcdIP bool
+	// SystemDiskVolumes are the partitions that Talos creates on the system disk after EPHEMERAL. FillsSystemDisk is true if EPHEMERAL
+	// leaves no room for them.
+	SystemDiskVolumes []string
+	FillsSystemDisk   bool
 }
 
 // An UnusableSetting is accepted by Talos, but prevents the start of etcd or a Kubernetes component at the next boot.
@@ -46,6 +58,12 @@ type Reference struct {
 	// Patch is the field of the patch. Text is the reference, such as ${link}, and Name is the variable in it.
 	Patch, Text, Name string
 }
+
+// A PinnedImage is the image of a Kubernetes component that a patch sets. Version is empty if its tag names no Kubernetes version.
+type PinnedImage struct{ Patch, Component, Version string }
+
+// RuleMissingExtensionConfig is the name of the rule for an extension service that waits for its configuration.
+const RuleMissingExtensionConfig = "MissingExtensionConfig"
 
 // RuleUnusableSetting is the name of the rule for a setting that fails only at the next boot.
 const RuleUnusableSetting = "UnusableSetting"

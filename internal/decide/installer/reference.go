@@ -2,6 +2,7 @@ package installer
 
 import (
 	"cmp"
+	"regexp"
 	"strings"
 )
 
@@ -71,3 +72,23 @@ func (r reference) isStock() bool { return r.repository == stockRepository }
 
 // isCustom reports whether the image is neither the stock installer nor from a factory.
 func (r reference) isCustom() bool { return r.repository != "" && r.name == "" }
+
+// buildSuffix matches a version with a suffix, and preRelease the suffixes with which Talos marks an earlier state of that version.
+var (
+	buildSuffix = regexp.MustCompile(`^(v\d+\.\d+\.\d+)[-_+](.+)$`)
+	preRelease  = regexp.MustCompile(`^(alpha|beta|rc)\b`)
+)
+
+// WithoutBuild returns the Talos release that a tag or a version such as v1.13.9-board.4 is built from. Any other text is unchanged.
+func WithoutBuild(tag string) string {
+	if parts := buildSuffix.FindStringSubmatch(tag); parts != nil && !preRelease.MatchString(parts[2]) {
+		return parts[1]
+	}
+	return tag
+}
+
+// HasBuildTag reports whether the tag of the image has a suffix that the desired version lacks. The machine may report that suffix too.
+func (s Spec) HasBuildTag() bool {
+	tag := Tag(s.Image)
+	return WithoutBuild(tag) != tag && WithoutBuild(s.Version) == s.Version
+}

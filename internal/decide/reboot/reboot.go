@@ -145,8 +145,12 @@ func (r Reboot) waitForRunning() step.Decision {
 	if r.Live.Stage == "running" && (r.Live.Ready || (r.Live.AwaitsNode && node.Exists && !node.Ready)) {
 		return nil
 	}
-	return r.Wait(reasons.WaitingForMachine, "%s is in stage %q. Waiting until it is ready. If it hangs, check its console%s",
-		r.Machine.Name, r.Live.Stage, r.Advice)
+	cause := ""
+	if r.Machine.Config.Warnings.Has(facts.RuleMissingExtensionConfig) {
+		cause = ", and an extension in status.atProvider.warnings waits for its configuration"
+	}
+	return r.Wait(reasons.WaitingForMachine, "%s is in stage %q%s. Waiting until it is ready. If it hangs, check its console%s",
+		r.Machine.Name, r.Live.Stage, cause, r.Advice)
 }
 
 // waitForVoter waits until the machine's etcd member is a healthy voter, unless the machine has no member.

@@ -11,13 +11,16 @@ import (
 
 // peers indexes the machines of a cluster by the values that must be unique.
 type peers struct {
-	byHostname map[string][]string
-	byAddress  map[netip.Addr][]string
-	virtualIPs map[netip.Addr]bool
+	// byNode and byMember use the names of the Nodes and of the etcd members.
+	byNode, byMember map[string][]string
+	byAddress        map[netip.Addr][]string
+	virtualIPs       map[netip.Addr]bool
 }
 
 func newPeers() *peers {
-	return &peers{byHostname: map[string][]string{}, byAddress: map[netip.Addr][]string{}, virtualIPs: map[netip.Addr]bool{}}
+	return &peers{
+		byNode: map[string][]string{}, byMember: map[string][]string{}, byAddress: map[netip.Addr][]string{}, virtualIPs: map[netip.Addr]bool{},
+	}
 }
 
 func (p *peers) add(m *Machine) {
@@ -27,8 +30,11 @@ func (p *peers) add(m *Machine) {
 	if m.IsSample {
 		return
 	}
-	if label := firstLabel(m.Hostname); label != "" && m.IsApproved {
-		p.byHostname[label] = append(p.byHostname[label], m.Name)
+	if m.Hostname != "" && m.IsApproved {
+		p.byNode[m.NodeName()] = append(p.byNode[m.NodeName()], m.Name)
+		if label := firstLabel(m.Hostname); !m.IsWorker {
+			p.byMember[label] = append(p.byMember[label], m.Name)
+		}
 	}
 	for _, ip := range staticAddresses(m.Network) {
 		p.byAddress[ip] = append(p.byAddress[ip], m.Name)
@@ -103,12 +109,44 @@ func addressIsVirtualIP(c Change) string {
 }
 
 func duplicateHostname(c Change) string {
-	other := c.other(c.peers.byHostname[firstLabel(c.Hostname)])
-	if other == "" || !c.IsApproved {
-		return ""
+	const format = "The hostname starts with %q, like that of %s. The machines would share one %s. Set another hostname"
+	switch node, member := c.other(c.peers.byNode[c.NodeName()]), c.other(c.peers.byMember[firstLabel(c.Hostname)]); {
+	case !c.IsApproved:
+	case node != "":
+		return fmt.Sprintf(format, c.NodeName(), node, "Node")
+	case member != "" && !c.IsWorker:
+		return fmt.Sprintf(format, firstLabel(c.Hostname), member, "etcd member name")
 	}
-	return fmt.Sprintf("The hostname starts with %q, like that of %s. The machines would share one Node and one etcd member name. Set "+
-		"another hostname", firstLabel(c.Hostname), other)
+	return ""
+}
+
+// lowerAddress follows Talos, which uses the lowest address of a family on any link.
+func lowerAddress(c Change) string {
+	var had []netip.Addr
+	if c.Previous != nil {
+		had = linkAddresses(c.Previous.Network)
+	}
+	all := linkAddresses(c.Network)
+	i := slices.IndexFunc(all, func(ip netip.Addr) bool {
+		return ip.BitLen() == c.Address.BitLen() && ip.IsGlobalUnicast() && ip.Less(c.Address) && !slices.Contains(had, ip)
+	})
+	switch {
+	case i < 0 || c.IsPartial || otherStaticAddress(c) != "":
+	case !c.SelectsNodeIP:
+		return fmt.Sprintf("Talos gives the Node its lowest address, which is %s instead of %s. Set nodeIP.validSubnets in a patch", all[i],
+			c.Address)
+	case !c.SelectsEtcdIP && !c.IsWorker:
+		return fmt.Sprintf("Talos gives etcd its lowest address, which is %s instead of %s. Set cluster.etcd.advertisedSubnets in a patch",
+			all[i], c.Address)
+	}
+	return ""
+}
+
+func linkAddresses(n facts.Network) (all []netip.Addr) {
+	for _, l := range n.Links {
+		all = append(all, l.Addresses...)
+	}
+	return all
 }
 
 func noAddress(c Change) string {

@@ -29,7 +29,9 @@ type Machine struct {
 	IsWorker, IsApproved bool
 	// Address and Endpoint are invalid for a DNS name. Address is also invalid for a sample.
 	Address, Endpoint netip.Addr
-	TalosVersion      string
+	// EndpointPort is 0 if it is unknown.
+	EndpointPort                    int
+	TalosVersion, KubernetesVersion string
 	// BootVersion is the Talos version that boots with the configuration. If it is empty, that is TalosVersion.
 	BootVersion string
 	// IsSample is true for a placeholder whose name and address are not known yet.
@@ -48,6 +50,10 @@ type Machine struct {
 	PatchesImage bool
 	// Installer is the installer image in the spec, or empty.
 	Installer string
+	// Extensions are those that the spec names. DropsSchematic is true if they replace the schematic or the image of the cluster.
+	Extensions     []string
+	DropsSchematic bool
+	PinnedImages   []facts.PinnedImage
 }
 
 // A Change is the desired state of a machine together with its previous state.

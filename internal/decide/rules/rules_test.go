@@ -47,6 +47,13 @@ func TestRules(t *testing.T) {
 	virtual := func(ip netip.Addr) []facts.LinkSpec { return []facts.LinkSpec{{Name: "eth0", VirtualIP: ip}} }
 	asBefore := func(c *Change) { c.Previous.Unusable = c.Unusable }
 	upgraded := func(c *Change) { c.TalosVersion = "v1.14.0" }
+	lower := netip.MustParseAddr("10.20.0.1")
+	pinned := func(image, desired string) func(*Change) {
+		return func(c *Change) {
+			c.PinnedImages, c.KubernetesVersion = []facts.PinnedImage{{Version: image}}, desired
+			c.Previous.PinnedImages = c.PinnedImages
+		}
+	}
 	covered := map[string]bool{}
 	for name, tc := range map[string]struct {
 		change func(*Change)
@@ -113,10 +120,42 @@ func TestRules(t *testing.T) {
 		"UnusableBeforeUpgrade": {unusable("", "v1.14.0", upgraded, func(c *Change) {
 			c.Previous.Unusable = []facts.UnusableSetting{{Problem: "other", Since: "v1.14.0"}}
 		}), "UnusableSetting Refused"},
-		"UnusableLater":     {unusable("v1.14.0", ""), ""},
-		"UnusableInUpgrade": {unusable("v1.14.0", "", asBefore, upgraded), "UnusableSetting Refused"},
-		"UsableInUpgrade":   {unusable("", "v1.14.0", upgraded), ""},
-		"UpgradeDeferred":   {unusable("", "v1.14.0", upgraded, func(c *Change) { c.BootVersion = "v1.13.9" }), "UnusableSetting Refused"},
+		"Doubtful": {func(c *Change) { c.Doubtful = []string{"it may be wrong"} }, "DoubtfulSetting Warning"},
+		"NewEtcdFlag": {func(c *Change) {
+			c.ExperimentalEtcdArgs, c.TalosVersion, c.Previous = []string{"x"}, "v1.14.1", nil
+		}, "RemovedEtcdArgs Refused"},
+		"SameLabelOfMembers": {func(c *Change) { c.Hostname, c.RegistersFQDN, c.Previous = "b.a.org", true, nil }, "DuplicateHostname Refused"},
+		"SameLabelOfWorker":  {func(c *Change) { c.Hostname, c.RegistersFQDN, c.Previous, c.IsWorker = "b.a.org", true, nil, true }, ""},
+		"RenumberedWorker": {func(c *Change) {
+			c.IsWorker, c.Address, c.Network, c.Previous.Network = true, elsewhere, static(elsewhere), static(own)
+		}, "AddressChange Warning"},
+		"LostEndpoint":        {func(c *Change) { c.Endpoint, c.Previous.Network.Links = elsewhere, virtual(elsewhere) }, "LostEndpoint Warning"},
+		"MovedEndpoint":       {func(c *Change) { c.Endpoint, c.Previous.Network.Links = second, virtual(elsewhere) }, ""},
+		"OtherPort":           {func(c *Change) { c.Endpoint, c.EndpointPort, c.APIPort = own, 6443, 443 }, "EndpointPort Warning"},
+		"ProxyPort":           {func(c *Change) { c.Endpoint, c.EndpointPort, c.APIPort = own, 8443, 6443 }, ""},
+		"LowerAddress":        {func(c *Change) { c.Network = static(own, lower) }, "LowerAddress Warning"},
+		"LowerForEtcd":        {func(c *Change) { c.Network, c.SelectsNodeIP = static(own, lower), true }, "LowerAddress Warning"},
+		"LowerSelected":       {func(c *Change) { c.Network, c.SelectsNodeIP, c.IsWorker = static(own, lower), true, true }, ""},
+		"LowerAsBefore":       {func(c *Change) { c.Network, c.Previous.Network = static(own, lower), static(own, lower) }, ""},
+		"NoRoom":              {func(c *Change) { c.SystemDiskVolumes, c.FillsSystemDisk, c.Previous = []string{"u-a"}, true, nil }, "FullSystemDisk Warning"},
+		"LateLimit":           {func(c *Change) { c.SystemDiskVolumes, c.Previous.FillsSystemDisk = []string{"u-a"}, true }, "FullSystemDisk Warning"},
+		"Room":                {func(c *Change) { c.SystemDiskVolumes = []string{"u-a"} }, ""},
+		"Extension":           {func(c *Change) { c.Extensions = []string{"iscsi-tools", "siderolabs/tailscale"} }, "MissingExtensionConfig Warning"},
+		"ExtensionSet":        {func(c *Change) { c.Extensions, c.ExtensionServices = []string{"newt"}, []string{"newt"} }, ""},
+		"ExtensionWithSecret": {func(c *Change) { c.Extensions, c.IsPartial = []string{"newt"}, true }, ""},
+		"Multipath":           {func(c *Change) { c.Extensions = []string{"multipath-tools"} }, ""},
+		"NewMultipath":        {func(c *Change) { c.Extensions, c.TalosVersion = []string{"multipath-tools"}, "v1.14.1" }, "MissingExtensionConfig Warning"},
+		"Schematic":           {func(c *Change) { c.DropsSchematic = true }, "DroppedSchematic Warning"},
+		"Pinned":              {pinned("v1.35.4", "v1.36.3"), "PinnedImage Warning"},
+		"PinnedCurrent":       {pinned("v1.36.3", "v1.36.3"), ""},
+		"Digest":              {pinned("", ""), ""},
+		"DigestInUpgrade":     {pinned("", "v1.36.3"), "PinnedImage Warning"},
+		"BuildTag":            {func(c *Change) { c.Installer = "example.org/installer:v1.13.9-board.4" }, ""},
+		"PreRelease":          {func(c *Change) { c.Installer = "example.org/installer:v1.13.9-rc.1" }, "InstallerTag Warning"},
+		"UnusableLater":       {unusable("v1.14.0", ""), ""},
+		"UnusableInUpgrade":   {unusable("v1.14.0", "", asBefore, upgraded), "UnusableSetting Refused"},
+		"UsableInUpgrade":     {unusable("", "v1.14.0", upgraded), ""},
+		"UpgradeDeferred":     {unusable("", "v1.14.0", upgraded, func(c *Change) { c.BootVersion = "v1.13.9" }), "UnusableSetting Refused"},
 	} {
 		c, peer := Change{Machine: plain("a", own), Previous: new(plain("a", own)), IsRunning: true}, Change{Machine: plain("b", second)}
 		peer.Network = static(second)

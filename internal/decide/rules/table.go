@@ -22,7 +22,11 @@ var Table = []Rule{
 	},
 	{
 		Name: facts.RuleUnusableSetting, Result: Refused, check: unusableSetting, checkAdded: addedUnusableSetting, needsAllPatches: true,
-		Summary: "The kubelet or a control plane component has a setting that [fails only at the next boot](workflows.md#unusable-settings).",
+		Summary: "A setting [stops the next boot](workflows.md#unusable-settings), or the next start of a Kubernetes component.",
+	},
+	{
+		Name: "RemovedEtcdArgs", Result: Refused, check: removedEtcdArgs, needsAllPatches: true,
+		Summary: "A control plane with Talos 1.14 gets an experimental etcd flag, which its etcd no longer has.",
 	},
 	{
 		Name: "AddressInClusterNetwork", Result: Refused, check: addressInClusterNetwork, needsAllPatches: true,
@@ -34,7 +38,7 @@ var Table = []Rule{
 	},
 	{
 		Name: "DuplicateHostname", Result: Refused, check: duplicateHostname,
-		Summary: "The hostnames of two approved machines have the same first label.",
+		Summary: "Two approved machines have the same Node name, or the hostnames of two control planes have the same first label.",
 	},
 	{
 		Name: "PartitionChange", Result: Blocked, IsTransition: true, check: partitionChange,
@@ -51,6 +55,38 @@ var Table = []Rule{
 	{
 		Name: "AddressChange", Result: Warning, IsTransition: true, check: addressChange,
 		Summary: "`address` and the static address of a running machine change in one edit.",
+	},
+	{
+		Name: "DoubtfulSetting", Result: Warning, check: doubtfulSetting,
+		Summary: "A setting is [probably unusable](workflows.md#unusable-settings).",
+	},
+	{
+		Name: "LostEndpoint", Result: Warning, IsTransition: true, check: lostEndpoint,
+		Summary: "`endpoint` is a virtual IP, and no control plane announces it after the edit.",
+	},
+	{
+		Name: "EndpointPort", Result: Warning, check: endpointPort,
+		Summary: "`endpoint` is an address of a control plane, and the API server no longer listens on its port.",
+	},
+	{
+		Name: "LowerAddress", Result: Warning, check: lowerAddress,
+		Summary: "A machine gets a static address below `address`, which Talos would use for the Node or for etcd.",
+	},
+	{
+		Name: "FullSystemDisk", Result: Warning, check: fullSystemDisk,
+		Summary: "A new user, raw or swap volume selects `system_disk`, which EPHEMERAL fills.",
+	},
+	{
+		Name: facts.RuleMissingExtensionConfig, Result: Warning, check: missingExtensionConfig,
+		Summary: "An official extension in `installer.extensions` waits for a configuration that the machine lacks.",
+	},
+	{
+		Name: "DroppedSchematic", Result: Warning, check: droppedSchematic,
+		Summary: "The extensions, kernel arguments or overlay of a pool or a machine replace the schematic or the image of the cluster.",
+	},
+	{
+		Name: "PinnedImage", Result: Warning, check: pinnedImage,
+		Summary: "A patch keeps a Kubernetes component at another version than `versions.kubernetes`.",
 	},
 	{
 		Name: "NoAddress", Result: Warning, check: noAddress,

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 )
 
@@ -59,6 +60,17 @@ func experimentalEtcdArgs(c Change) string {
 	return ""
 }
 
+// removedEtcdArgs leaves an upgrade from an etcd that has these flags to experimentalEtcdArgs.
+func removedEtcdArgs(c Change) string {
+	const lastWithFlags = "3.6"
+	isUpgrade := c.IsRunning && c.Previous != nil && compat.Etcd(c.Previous.TalosVersion) == lastWithFlags
+	if len(c.ExperimentalEtcdArgs) == 0 || c.IsWorker || isUpgrade || compat.Etcd(c.TalosVersion) == lastWithFlags {
+		return ""
+	}
+	return fmt.Sprintf("The etcd of Talos %s does not start with %s. Remove that flag from cluster.etcd.extraArgs", c.TalosVersion,
+		c.ExperimentalEtcdArgs[0])
+}
+
 func hostnameChange(c Change) string {
 	if c.IsSample || c.NodeName() == c.Previous.NodeName() {
 		return ""
@@ -72,6 +84,10 @@ func addressChange(c Change) string {
 	has := staticAddresses(c.Previous.Network)
 	if c.Previous.Address == c.Address || slices.Contains(has, c.Address) || !slices.Contains(staticAddresses(c.Network), c.Address) {
 		return ""
+	}
+	if !c.IsWorker {
+		return "A control plane cannot get another address, because its etcd member keeps the old peer address. Restore the address, and " +
+			"replace the machine instead"
 	}
 	return fmt.Sprintf("The machine becomes unreachable, because the provider connects to %s before the machine has that address. First "+
 		"give it both addresses in a patch. Then change address, and finally remove the old one", c.Address)

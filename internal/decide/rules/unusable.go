@@ -13,6 +13,13 @@ func unusableSetting(c Change) string {
 	return cmp.Or(addedUnusableSetting(c), describeBoot(c.bootVersion(), bootProblems(c.Settings, c.bootVersion())))
 }
 
+func doubtfulSetting(c Change) string {
+	if len(c.Doubtful) == 0 || c.IsPartial {
+		return ""
+	}
+	return "A setting is probably unusable: " + c.Doubtful[0]
+}
+
 // addedUnusableSetting describes a problem that the previous state does not have.
 func addedUnusableSetting(c Change) string {
 	if c.Previous == nil {
@@ -28,10 +35,11 @@ func addedUnusableSetting(c Change) string {
 	return message
 }
 
-// CorrectsBoot reports whether a change removes a setting that a Talos version cannot use. Such a change precedes the upgrade to that
-// version.
+// CorrectsBoot reports whether a change removes a setting that a Talos version cannot use, or configures another extension service. Such a
+// change precedes the upgrade to that version.
 func CorrectsBoot(running, desired facts.Settings, version string) bool {
-	return len(without(bootProblems(running, version), bootProblems(desired, version))) > 0
+	return len(without(bootProblems(running, version), bootProblems(desired, version))) > 0 ||
+		slices.ContainsFunc(desired.ExtensionServices, func(name string) bool { return !slices.Contains(running.ExtensionServices, name) })
 }
 
 // NewBootProblems describes the settings that one Talos version can use, and a later one cannot.

@@ -130,9 +130,20 @@ func (f *Files) Compare(ctx context.Context, key types.NamespacedName, before Cl
 		return d, err
 	}
 	d.describeLifecycle(before, after)
+	d.describeDowntime(before.Cluster, after.Cluster)
 	d.Fields = append(changedClusterFields(before.Cluster, after.Cluster), f.changedEndpointResources(key, before, after)...)
 	d.Changes, err = compareMachines(ctx, before, after, report)
 	return d, err
+}
+
+// describeDowntime reports an upgrade that would wait for a consent.
+func (d *Diff) describeDowntime(before, after *v1alpha1.TalosCluster) {
+	if before == nil || after == nil || before.DesiredVersions().Talos == after.DesiredVersions().Talos {
+		return
+	}
+	if p := after.Spec.ForProvider; p.ControlPlane.Count == 1 && !p.Rollout.AcceptDowntime {
+		d.Notes = append(d.Notes, "The only control plane reboots only with rollout.acceptDowntime: true.")
+	}
 }
 
 // describeLifecycle reports whether the manifests add or drop the cluster.

@@ -290,3 +290,20 @@ func TestBootImageIsKept(t *testing.T) {
 		})
 	}
 }
+
+func TestClusterWithoutWorkersRunsPods(t *testing.T) {
+	var found []Machine
+	for i, want := range [][2]bool{{true, true}, {false, false}, {true, false}, {false, false}} {
+		found = append(found, Machine{
+			Address: fmt.Sprintf("192.0.2.%d", i+1), UUID: fmt.Sprintf("00000000-0000-4000-8000-%012d", i+1), Disks: []talos.Disk{disk},
+		})
+		got, err := Topology(t.Context(), Options{Name: "prod", Namespace: "metal", Endpoint: "https://192.0.2.10:6443"}, found)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s := got.Spec; [2]bool{s.ControlPlanes.AllowScheduling, s.Rollout.AcceptDowntime} != want {
+			t.Errorf("%d machines: allowScheduling is %t and acceptDowntime is %t, want %v", i+1, s.ControlPlanes.AllowScheduling,
+				s.Rollout.AcceptDowntime, want)
+		}
+	}
+}

@@ -83,6 +83,8 @@ func Topology(ctx context.Context, w Options, found []Machine) (*topology.TalosT
 	}
 	if workers := machines[count:]; len(workers) > 0 {
 		t.Spec.Pools = []topology.Pool{{Name: "default", Settings: settings, Machines: workers}}
+	} else {
+		t.Spec.ControlPlanes.AllowScheduling, t.Spec.Rollout.AcceptDowntime = true, count == 1
 	}
 	return t, validation.New(nil).Topology(ctx, nil, nil, t)
 }
@@ -209,6 +211,9 @@ func Write(t *topology.TalosTopology, found []Machine) ([]byte, error) {
 				comment = append(comment, line)
 			}
 		}
+	}
+	if t.Spec.Rollout.AcceptDowntime {
+		comment = append(comment, "rollout.acceptDowntime lets an upgrade reboot the only machine, which stops Kubernetes and all pods.")
 	}
 	return yamlfile.Write(t, append(comment, yamlfile.EmptyDirNotice)...)
 }

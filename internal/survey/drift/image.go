@@ -56,7 +56,8 @@ func (s Subject) WithPeers(f facts.Cluster) Subject {
 			s.peers = append(s.peers, m.Config)
 		}
 	}
-	s.servers = f.APIServers()
+	own, _ := f.Machine(facts.MachineID(s.Machine.GetUID()))
+	s.servers, s.sameLabel = f.APIServers(), own.SameLabel
 	for _, m := range s.servers {
 		// A new machine may report its boot medium.
 		if m.ID != facts.MachineID(s.Machine.GetUID()) && !m.Deleting && (m.Joined != "" || f.Bootstrapped == "") {
@@ -134,6 +135,8 @@ func (c *comparison) renderWithImage(in machineconfig.Input) (config *machinecon
 			return nil, "", err
 		}
 	}
+	own, _ := c.Facts.Machine(facts.MachineID(c.Machine.GetUID()))
+	c.sameLabel = own.SameLabel
 	warnings, err := c.review(in, config, c.running)
 	if c.result.Warnings = facts.Of(warnings); err != nil {
 		return nil, "", err

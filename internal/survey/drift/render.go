@@ -47,6 +47,8 @@ type Subject struct {
 	Voters []string
 	// peers are the other machines that have joined.
 	peers []facts.Config
+	// sameLabel is facts.Machine.SameLabel.
+	sameLabel []string
 	// servers are the control planes that run an API server.
 	servers []facts.Machine
 	// patchVersions receives the resource version of each Secret and ConfigMap that is read. It may be nil.

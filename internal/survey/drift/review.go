@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -37,7 +38,7 @@ func (s Subject) review(in machineconfig.Input, desired, running *machineconfig.
 			c.Previous = &previous
 		}
 	}
-	screen := s.screen(in)
+	screen, refusal := s.screen(in), s.checkNodeName(c)
 	for _, f := range rules.Check(c) {
 		switch f.Message = screen.Hide(f.Message); {
 		case f.Result == rules.Refused && (running != nil || !s.mayNeed(f.Rule)):
@@ -47,6 +48,14 @@ func (s Subject) review(in machineconfig.Input, desired, running *machineconfig.
 		}
 	}
 	return warnings, refusal
+}
+
+// checkNodeName refuses a new Node name that another worker may also have. The rules see only one machine here.
+func (s Subject) checkNodeName(c rules.Change) error {
+	if len(s.sameLabel) == 0 || c.RegistersFQDN || (c.Previous != nil && c.Previous.NodeName() == c.NodeName()) {
+		return nil
+	}
+	return RefusedError{fmt.Errorf("its Node would have the same name as that of %s. Set a different spec.forProvider.hostname", s.sameLabel[0])}
 }
 
 // mayNeed reports whether a first configuration may have to break a rule, because its cluster does. That is unknown for a former member,
@@ -78,13 +87,13 @@ func (c *comparison) checkNextBoot(context.Context) error {
 	return nil
 }
 
-// correctsBoot reports whether the desired configuration removes a setting with which the next Talos version must not boot.
+// correctsBoot reports whether the next Talos image boots only with the desired configuration.
 func (c *comparison) correctsBoot(desired *machineconfig.Config) bool {
 	if !c.talos.IsDue() {
 		return false
 	}
 	from, _ := c.running.Settings() // The review has already handled an unreadable configuration.
-	if len(from.Unusable) == 0 {
+	if len(from.Unusable) == 0 && !bytes.Contains(desired.Bytes, []byte("ExtensionServiceConfig")) {
 		return false
 	}
 	to, _ := desired.Settings()

@@ -56,10 +56,18 @@ func TestUnusable(t *testing.T) {
 		},
 		"AuditDocument":       {document("KubeAuditPolicyConfig", "configuration: {rule: []}"), always(`the audit policy has the unknown field "rule"`)},
 		"AuditPolicyOfWorker": {config: "machine: {type: worker}\ncluster: {apiServer: {auditPolicy: {rule: []}}}"},
-		"APIServerArgs": {cluster("apiServer: {extraArgs: {etcd-servers: x, tls-min-version: x, authentication-config: x}}"), want{
+		"APIServerArgs": {cluster("apiServer: {extraArgs: {etcd-servers: x, tls-min-version: x, authentication-config: /system/x}}"), want{
 			{Problem: `extraArgs of the API server has the reserved argument "tls-min-version"`, Since: "v1.14.0"},
 			{Problem: `extraArgs of the API server has the reserved argument "etcd-servers"`},
 		}},
+		"NodeMask": {cluster("controllerManager: {extraArgs: {node-cidr-mask-size: '25'}}"), want{{
+			Problem: "node-cidr-mask-size of the controller manager conflicts with the mask sizes that Talos sets, and must be " +
+				"node-cidr-mask-size-ipv4 or node-cidr-mask-size-ipv6", Since: "v1.14.0",
+		}}},
+		"RepeatedCustomization": {
+			"machine: {files: [&a {op: create, path: /etc/cri/conf.d/20-customization.part}, *a, *a]}",
+			want{{Problem: "machine.files has /etc/cri/conf.d/20-customization.part more than once", Before: "v1.14.0"}},
+		},
 		"APIServerMemory": {
 			cluster("apiServer: {resources: {requests: {cpu: 2, memory: 1Gi}, limits: {memory: 2GB}}}"),
 			always("resources.limits.memory of the API server is not a quantity such as 500m or 2Gi"),

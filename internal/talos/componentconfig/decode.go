@@ -1,6 +1,7 @@
 package componentconfig
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -9,6 +10,7 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
 // A strictness specifies whether an unknown field is an error.
@@ -80,3 +82,21 @@ var extremeNumber = regexp.MustCompile(`[eE][+-]?\d{4}|\d{100}`)
 
 // hasExtremeNumber reports whether a value contains a number such as 1e-999999999, whose parsing as a quantity would block the provider.
 func hasExtremeNumber(value any) bool { return extremeNumber.MatchString(fmt.Sprint(value)) }
+
+// validate is like decode, and then applies the validation of Kubernetes. That may quote values, so only its fields are reported.
+func validate[T any](file string, fields map[string]any, s strictness, check func(*T) field.ErrorList) problems {
+	found, typed := decode[T](file, fields, s), new(T)
+	if len(found) > 0 || runtime.DefaultUnstructuredConverter.FromUnstructured(fields, typed) != nil {
+		return found
+	}
+	all := check(typed)
+	for _, e := range all[:min(len(all), maxProblems)] {
+		found.addf("%s in %s %s", e.Field, file, cmp.Or(errorTexts[e.Type], "is invalid"))
+	}
+	return found
+}
+
+var errorTexts = map[field.ErrorType]string{
+	field.ErrorTypeRequired:  "is missing",
+	field.ErrorTypeDuplicate: "is a duplicate (patches add to the default list)",
+}

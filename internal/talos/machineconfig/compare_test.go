@@ -50,7 +50,7 @@ func TestCompare(t *testing.T) {
 		}, "\n")}},
 		{"a reboot", patched(t, "machine:\n  udev:\n    rules: [a]\n"), plain, Comparison{NeedsReboot: Yes, Diff: `+ machine.udev.rules[0]: "a"`}},
 		{"what etcd starts with", patched(t, "cluster:\n  etcd:\n    extraArgs: {quota-backend-bytes: '1'}\n"), plain,
-			Comparison{NeedsReboot: Yes, Diff: `+ cluster.etcd.extraArgs.quota-backend-bytes: (hidden)`}},
+			Comparison{NeedsReboot: Yes, Diff: `+ cluster.etcd.extraArgs.quota-backend-bytes: "1"`}},
 		{"what only a newer Talos knows", plain, append(plain, "---\napiVersion: v1alpha1\nkind: FutureConfig\nsecretless: x\n"...), Comparison{NeedsReboot: Unknown, Diff: strings.Join([]string{
 			`- FutureConfig.apiVersion: (hidden)`, `- FutureConfig.kind: (hidden)`, `- FutureConfig.secretless: (hidden)`,
 		}, "\n")}},

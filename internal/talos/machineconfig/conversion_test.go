@@ -60,3 +60,19 @@ func TestRunningIssuerIsKept(t *testing.T) {
 		}
 	}
 }
+
+func TestSchedulingInBothForms(t *testing.T) {
+	for _, form := range []string{"v1.12", "v1.14"} {
+		for _, isAllowed := range []bool{false, true} {
+			in := testInput(t, withForm(form, testBundle(t), nil))
+			in.AllowsScheduling = isAllowed
+			c, err := Build(in)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if s, err := c.Settings(); err != nil || s.HasTaints == isAllowed {
+				t.Errorf("%s: scheduling is allowed: %t, but the Node has a taint: %t (%v)", form, isAllowed, s.HasTaints, err)
+			}
+		}
+	}
+}

@@ -80,7 +80,8 @@ var effectRules = []struct {
 		UserVolumeConfig.provisioning.grow RawVolumeConfig.provisioning.maxSize RawVolumeConfig.provisioning.grow
 		SwapVolumeConfig.provisioning.maxSize SwapVolumeConfig.provisioning.grow`},
 	{atUpgrade, `cluster.proxy cluster.coreDNS cluster.network.cni KubeProxyConfig KubeCoreDNSConfig KubeFlannelCNIConfig`},
-	{addOnSwitch, `cluster.proxy.disabled cluster.coreDNS.disabled KubeProxyConfig.enabled KubeCoreDNSConfig.enabled`},
+	{addOnSwitch, `cluster.proxy.disabled cluster.coreDNS.disabled cluster.network.cni.name KubeProxyConfig.enabled
+		KubeCoreDNSConfig.enabled`},
 	{immediate, `cluster.proxy.image KubeProxyConfig.image`}, // The image changes as part of an upgrade.
 	{userManifest, `cluster.inlineManifests cluster.extraManifests cluster.extraManifestHeaders cluster.externalCloudProvider.manifests
 		cluster.network.cni.urls KubeInlineManifestConfig KubeExternalManifestConfig`},
@@ -135,17 +136,17 @@ func effectOf(at doctree.Path) (found effect, matched doctree.Path) {
 
 // effects accumulates the effects of the differences between two configurations.
 type effects struct {
-	// have is the running configuration.
-	have     []doctree.Document
-	reboot   Tristate
-	restarts map[string]bool
-	deferred map[string]bool
+	// have is the running configuration, and want is the desired one.
+	have, want []doctree.Document
+	reboot     Tristate
+	restarts   map[string]bool
+	deferred   map[string]bool
 	// actsNow is true if at least one difference is not deferred.
 	actsNow bool
 }
 
 func newEffects(have, want []doctree.Document) *effects {
-	e := &effects{have: have, reboot: No, restarts: map[string]bool{}, deferred: map[string]bool{}}
+	e := &effects{have: have, want: want, reboot: No, restarts: map[string]bool{}, deferred: map[string]bool{}}
 	switch {
 	case doctree.Find(have, doctree.Main) == nil || doctree.Find(want, doctree.Main) == nil:
 		e.reboot = Unknown
@@ -157,6 +158,9 @@ func newEffects(have, want []doctree.Document) *effects {
 
 func (e *effects) add(at doctree.Path, s Screen) {
 	found, matched := effectOf(at)
+	if strings.HasPrefix(at[0], "Kube") && (found == atUpgrade || found == addOnSwitch) && doctree.Find(e.want, at[0]) == nil {
+		found, matched = addOnSwitch, at[:1] // Deleting the document disables the add-on.
+	}
 	switch {
 	case found.reboot == Yes:
 		e.reboot = Yes

@@ -43,8 +43,10 @@ func TestEveryDocumentHasAnEffect(t *testing.T) {
 	if len(kinds) < 80 {
 		t.Fatalf("found only %d kinds in the schema", len(kinds))
 	}
-	for _, added := range kindsByMinor {
-		kinds = append(kinds, added...)
+	for _, a := range additions() {
+		if len(a.path) == 1 {
+			kinds = append(kinds, a.path[0])
+		}
 	}
 	for _, kind := range kinds {
 		if e, _ := effectOf(doctree.Path{kind + "/name", "field"}); e == (effect{}) {
@@ -111,5 +113,20 @@ func TestEffects(t *testing.T) {
 				t.Errorf("-want, +got:\n%s\n%s", diff, c.Explained())
 			}
 		})
+	}
+}
+
+func TestDisabledFlannelStays(t *testing.T) {
+	for _, form := range []string{"v1.13", "v1.14"} {
+		in := testInput(t, withForm(form, testBundle(t), nil))
+		with, err := Build(in)
+		in.Network.CNI = "none"
+		without, otherErr := Build(in)
+		if err != nil || otherErr != nil {
+			t.Fatal(err, otherErr)
+		}
+		if notes := Compare(without, with).Deferred; len(notes) != 1 || !strings.Contains(notes[0], "never deletes") {
+			t.Errorf("%s: the notes are %q", form, notes)
+		}
 	}
 }

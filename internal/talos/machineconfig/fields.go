@@ -2,47 +2,111 @@ package machineconfig
 
 import (
 	"cmp"
+	_ "embed"
 	"fmt"
 	"slices"
+	"strings"
+	"sync"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
+
+	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
 
-// kindsByMinor lists the document kinds that each Talos 1.x minor version added after the oldest supported version. The Talos machinery
-// module accepts all kinds for every version, but a machine rejects a configuration that has an unknown kind.
-var kindsByMinor = map[int][]string{
-	13: {
-		"BlackholeRouteConfig", "EnvironmentConfig", "ExternalVolumeConfig", "ImageVerificationConfig", "KubeSpanConfig", "RoutingRuleConfig",
-		"TCPProbeConfig", "VRFConfig",
-	},
-	14: {
-		"BGPInstanceConfig", "CRIBaseRuntimeSpecConfig", "CRICustomizationConfig", "ContainerConfig", "DiscoveryIdentityConfig",
-		"DiscoveryServiceConfig", "EtcFileConfig", "FilesystemScrubConfig", "FilesystemTrimConfig", "HTTPProbeConfig", "ImageCacheConfig",
-		"KernelModuleConfig", "KubeAPIServerCAConfig", "KubeAPIServerConfig", "KubeAdmissionControlConfig", "KubeAggregatorCAConfig",
-		"KubeAuditPolicyConfig", "KubeAuthenticationConfig", "KubeAuthorizerConfig", "KubeClusterConfig", "KubeControllerManagerConfig",
-		"KubeCoreDNSConfig", "KubeCredentialProviderConfig", "KubeEtcdEncryptionConfig", "KubeExternalManifestConfig", "KubeFlannelCNIConfig",
-		"KubeInlineManifestConfig", "KubeNetworkConfig", "KubeNodeConfig", "KubePrismConfig", "KubeProxyConfig", "KubeSchedulerConfig",
-		"KubeServiceAccountConfig", "KubeStaticPodConfig", "KubeTalosAPIAccessConfig", "KubeletConfig", "LVMLogicalVolumeConfig",
-		"LVMVolumeGroupConfig", "RAIDArrayConfig", "SecurityProfileConfig", "SysctlConfig", "SysfsConfig", "UdevRulesConfig",
-		"UnattendedInstallConfig", "VethConfig",
-	},
+//go:embed fields.txt
+var fieldList string
+
+// An addition is a kind, a field or a value that the oldest supported Talos version lacks. The Talos machinery module accepts it for every
+// version, but a machine rejects the whole configuration.
+type addition struct {
+	since string
+	// path starts with a kind. The step * stands for any key, and [] for any item of a list.
+	path []string
+	// value is empty unless only that value of the field is new.
+	value string
 }
 
-// checkKindsSupported returns an error if a configuration has a document kind that the machine's Talos version does not support. It uses
-// the running version, or the desired version if the running version is unknown.
-func (in *Input) checkKindsSupported(c coreconfig.Provider) error {
-	talos, err := contractOf("versions.talos", cmp.Or(in.ContractVersion, in.TalosVersion))
-	if err != nil {
-		return err
+var additions = sync.OnceValue(func() (all []addition) {
+	for line := range strings.Lines(fieldList) {
+		if since, name, _ := strings.Cut(strings.TrimSpace(line), " "); since != "#" {
+			path, value, _ := strings.Cut(name, "=")
+			all = append(all, addition{since, strings.Split(path, "."), value})
+		}
 	}
+	return all
+})
+
+// firstWithKind returns the Talos minor version that has added a document kind, or an empty string if all supported versions have it.
+func firstWithKind(kind string) string {
+	if i := slices.IndexFunc(additions(), func(a addition) bool { return len(a.path) == 1 && a.path[0] == kind }); i >= 0 {
+		return additions()[i].since
+	}
+	return ""
+}
+
+// receiver returns the Talos version that must accept the configuration: the running one, or the desired one if that is unknown.
+func (in *Input) receiver() string { return cmp.Or(in.ContractVersion, in.TalosVersion) }
+
+// checkKindsSupported returns an error if a configuration has a document kind that the machine does not support.
+func (in *Input) checkKindsSupported(c coreconfig.Provider) error {
 	for _, d := range c.Documents() {
-		for minor, kinds := range kindsByMinor {
-			if minor > talos.Minor && slices.Contains(kinds, d.Kind()) {
-				hint := cmp.Or(olderFormHint(d.Kind()), fmt.Sprintf("They can be used once all machines run Talos 1.%d", minor))
-				//nolint:staticcheck // The message starts with a proper noun.
-				return fmt.Errorf("Talos 1.%d does not support %s documents. %s", talos.Minor, d.Kind(), hint)
-			}
+		if since := firstWithKind(d.Kind()); since != "" && compat.HasNewerMinor(since, in.receiver()) {
+			hint := cmp.Or(olderFormHint(d.Kind()), "They can be used once all machines run Talos "+since[1:])
+			//nolint:staticcheck // The message starts with a proper noun.
+			return fmt.Errorf("Talos %s does not support %s documents. %s", compat.Minor(in.receiver()), d.Kind(), hint)
 		}
 	}
 	return nil
+}
+
+// checkFieldsSupported describes the first field or value of a patch that the machine does not support, or returns an empty string.
+func (in *Input) checkFieldsSupported(patch []byte) (problem string) {
+	newer := slices.DeleteFunc(slices.Clone(additions()), func(a addition) bool {
+		return len(a.path) == 1 || !a.mayOccurIn(string(patch)) || !compat.HasNewerMinor(a.since, in.receiver())
+	})
+	if len(newer) == 0 {
+		return ""
+	}
+	for _, tree := range decodeValidDocuments(patch) {
+		tree = doctree.Normalize(tree)
+		doctree.WalkLeaves(tree, doctree.Path{"patch"}, func(at doctree.Path, v any) {
+			if i := slices.IndexFunc(newer, func(a addition) bool { return a.matches(configPath(tree, at), v) }); i >= 0 {
+				problem = cmp.Or(problem, fmt.Sprintf("Talos %s does not support %s. It can be used once all machines run Talos %s",
+					compat.Minor(in.receiver()), newer[i], newer[i].since[1:]))
+			}
+		})
+	}
+	return problem
+}
+
+// mayOccurIn saves the parsing of most patches.
+func (a addition) mayOccurIn(patch string) bool {
+	return !slices.ContainsFunc(a.path, func(step string) bool {
+		return step != "*" && step != "[]" && step != doctree.Main && !strings.Contains(patch, step)
+	})
+}
+
+func (a addition) matches(at doctree.Path, v any) bool {
+	return len(at) >= len(a.path) && at[len(at)-1] != "$patch" && (a.value == "" || a.value == fmt.Sprint(v)) &&
+		slices.EqualFunc(a.path, at[:len(a.path)], func(want, got string) bool {
+			return want == got || want == "*" || (want == "[]" && strings.HasPrefix(got, "["))
+		})
+}
+
+func (a addition) String() string {
+	name := strings.ReplaceAll(strings.TrimPrefix(strings.Join(a.path, "."), doctree.Main+"."), ".[]", "[]")
+	if list, isList := strings.CutSuffix(name, ".*[]"); isList {
+		return "a list as a value in " + list
+	}
+	return strings.TrimSuffix(name+": "+a.value, ": ")
+}
+
+// configPath converts the path of a value in a patch to its path in a configuration, which starts with a kind.
+func configPath(tree any, at doctree.Path) doctree.Path {
+	if target := targetOf(tree, at); len(target) > 0 && len(at) > 2 && at[2] == "value" {
+		return slices.Concat(doctree.Path{doctree.Main}, target[1:], at[3:])
+	}
+	document, _ := tree.(map[string]any)
+	return append(doctree.Path{cmp.Or(doctree.StringAt(document, "kind"), doctree.Main)}, at[1:]...)
 }

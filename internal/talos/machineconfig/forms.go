@@ -57,7 +57,7 @@ var Forms = []Form{
 func olderFormHint(kind string) string {
 	var fields []string
 	for _, f := range Forms {
-		if f.Document == kind && slices.Contains(kindsByMinor[14], kind) {
+		if f.Document == kind && firstWithKind(kind) == DocumentForm {
 			fields = append(fields, f.Field)
 		}
 	}

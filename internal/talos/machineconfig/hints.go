@@ -2,6 +2,7 @@ package machineconfig
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -88,4 +89,20 @@ func findDuplicateKey(n *yaml.Node) error {
 		}
 	}
 	return nil
+}
+
+// withScopeHint names the scope in the error of a worker, if its patches are valid for a control plane node.
+func (in *Input) withScopeHint(err error) error {
+	pe, isPatch := errors.AsType[*PatchError](err)
+	if !isPatch || pe.Malformed || pe.Protected || in.Role != RoleWorker {
+		return err
+	}
+	controlPlane := *in
+	controlPlane.Role = RoleControlPlane
+	if generated, other := controlPlane.generate(); other == nil {
+		if _, other = controlPlane.applyPatches(generated); other == nil {
+			pe.Problem = "it is valid only for control planes, so give it scope: ControlPlane. For a worker, " + pe.Problem
+		}
+	}
+	return err
 }

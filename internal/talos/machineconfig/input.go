@@ -30,6 +30,8 @@ type Input struct {
 	KubeletVersion string
 	// TalosVersion is the desired Talos version, such as v1.13.9.
 	TalosVersion string
+	// AllowsScheduling removes the taint of the control plane nodes.
+	AllowsScheduling bool
 	// JoinVersion is the Talos version that a new machine will run, or empty. After a manual upgrade, it is newer than TalosVersion.
 	JoinVersion string
 	// ConfigVersion is the Talos version to generate the configuration for. If it is empty, the version of the bundle applies.

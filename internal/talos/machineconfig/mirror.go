@@ -1,13 +1,17 @@
 package machineconfig
 
 import (
+	"bytes"
 	"cmp"
+	"path"
 	"regexp"
+	"slices"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 
 	"github.com/maesh/provider-ichor/internal/compat"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
 
@@ -28,20 +32,41 @@ func (in *Input) retagPatchedImages(generated coreconfig.Provider, documents []c
 	}
 	defaults := imageFields(generated.Documents())
 	for i, image := range imageFields(documents) {
-		if image == nil || isOfficialImage(i, *image) {
+		if image == nil || !in.isMirrored(i, *image) {
 			continue
 		}
-		parts := releaseImage.FindStringSubmatch(*image)
-		if parts == nil || compat.Newer(parts[2], in.KubernetesVersion) {
-			continue
-		}
-		version := ""
+		parts, version := releaseImage.FindStringSubmatch(*image), ""
 		if defaults[i] != nil {
 			version = versionOf(*defaults[i]) // The component may still be held at an older version.
 		}
 		*image = parts[1] + ":" + cmp.Or(version, in.KubernetesVersion) + parts[3]
 	}
 }
+
+func (in *Input) isMirrored(component int, image string) bool {
+	parts := releaseImage.FindStringSubmatch(image)
+	return parts != nil && !isOfficialImage(component, image) && !compat.Newer(parts[2], in.KubernetesVersion)
+}
+
+// PinnedImages returns the images of the components on the machine that a patch pins.
+func (in *Input) PinnedImages(c *Config) (all []facts.PinnedImage) {
+	for i, image := range c.images {
+		if image == "" || in.isMirrored(i, image) || (i > 0 && in.Role == RoleWorker) {
+			continue
+		}
+		for _, p := range slices.Backward(in.Patches) {
+			if bytes.Contains(p.Data, []byte(image)) {
+				pin := facts.PinnedImage{Patch: p.Name, Component: path.Base(components[i].repository)}
+				pin.Version = releaseTag.FindString(versionOf(image))
+				all = append(all, pin)
+				break
+			}
+		}
+	}
+	return all
+}
+
+var releaseTag = regexp.MustCompile(`^v\d+\.\d+\.\d+`)
 
 // UnpinnedImages returns the paths of the Kubernetes images that are official or not set.
 func (c *Config) UnpinnedImages() []doctree.Path {

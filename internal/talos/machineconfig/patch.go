@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/configpatcher"
 	"github.com/siderolabs/talos/pkg/machinery/config/container"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
@@ -35,6 +36,9 @@ func (in *Input) applyPatches(c coreconfig.Provider) (coreconfig.Provider, error
 		if err := total.add(loaded.size); err != nil {
 			return nil, &PatchError{Name: p.Name, Problem: "together with the earlier patches of the machine, " + err.Error()}
 		}
+		if problem := in.checkFieldsSupported(loaded.text); problem != "" {
+			return nil, &PatchError{Name: p.Name, Problem: problem}
+		}
 		if c, err = loaded.apply(c); err == nil {
 			err = cmp.Or(in.checkKindsSupported(c), in.checkProtectedFields(c))
 		}
@@ -42,7 +46,7 @@ func (in *Input) applyPatches(c coreconfig.Provider) (coreconfig.Provider, error
 			return nil, &PatchError{Name: p.Name, Problem: describePatchError(err, loaded.text), Protected: errors.As(err, new(protectedError))}
 		}
 	}
-	if err := validate(c); err != nil {
+	if err := in.validate(c); err != nil {
 		return nil, in.explainInvalid(original, c, err)
 	}
 	return c, nil
@@ -51,7 +55,7 @@ func (in *Input) applyPatches(c coreconfig.Provider) (coreconfig.Provider, error
 // explainInvalid returns the error for an invalid configuration. The generated configuration may be invalid without a patch, such as
 // one that sets the node mask of a small pod network.
 func (in *Input) explainInvalid(generated, patched coreconfig.Provider, invalid error) error {
-	switch own := validate(generated); {
+	switch own := in.validate(generated); {
 	case own == nil || !strings.Contains(invalid.Error(), own.Error()):
 		return in.findInvalidPatch(generated, invalid, cmp.Or(ownedSettingHint(invalid), formHint(generated, patched)))
 	case strings.Contains(own.Error(), "pod subnets"):
@@ -76,7 +80,7 @@ func (in *Input) findInvalidPatch(c coreconfig.Provider, invalid error, hint str
 		if err != nil {
 			break
 		}
-		if validate(c) == nil {
+		if in.validate(c) == nil {
 			culprit = i + 1
 		}
 	}
@@ -147,9 +151,29 @@ func loadPatch(p Patch) (loadedPatch, error) {
 
 func (l loadedPatch) apply(c coreconfig.Provider) (coreconfig.Provider, error) {
 	if merge, ok := l.patch.(configpatcher.StrategicMergePatch); ok {
-		return configpatcher.StrategicMerge(c, merge)
+		return configpatcher.StrategicMerge(withoutReplacedSize(c, merge.Documents()), merge)
 	}
 	return l.applyOperations(c)
+}
+
+// withoutReplacedSize removes the size of the install disk if a patch sets one, because Talos cannot merge two size conditions.
+func withoutReplacedSize(c coreconfig.Provider, patch []config.Document) coreconfig.Provider {
+	if selectorOf(c.Documents()).Size == nil || selectorOf(patch).Size == nil {
+		return c
+	}
+	c = c.Clone()
+	selectorOf(c.Documents()).Size = nil
+	return c
+}
+
+// selectorOf returns the install disk selector of the main document, or an empty one.
+func selectorOf(documents []config.Document) *v1alpha1.InstallDiskSelector {
+	for _, d := range documents {
+		if main, ok := d.(*v1alpha1.Config); ok && main.MachineConfig != nil && main.MachineConfig.MachineInstall != nil {
+			return cmp.Or(main.MachineConfig.MachineInstall.InstallDiskSelector, &v1alpha1.InstallDiskSelector{})
+		}
+	}
+	return &v1alpha1.InstallDiskSelector{}
 }
 
 // A limitError reports that a JSON 6902 operation made the configuration exceed a limit. It quotes nothing from the patch.
@@ -262,7 +286,7 @@ func keyNames(s string) string {
 	for _, tree := range decodeValidDocuments([]byte(s)) {
 		names = appendKeys(names, tree, nil)
 	}
-	if len(names) == 0 {
+	if names = slices.Compact(slices.Sorted(slices.Values(names))); len(names) == 0 {
 		return "some of its keys"
 	}
 	if len(names) > maxKeyNames {
@@ -272,8 +296,14 @@ func keyNames(s string) string {
 }
 
 func appendKeys(names []string, v any, at doctree.Path) []string {
-	m, ok := v.(map[string]any)
-	if !ok || len(m) == 0 {
+	if list, _ := v.([]any); len(list) > 0 { // Talos omits the valid items, so an index would be wrong.
+		for _, item := range list {
+			names = appendKeys(names, item, at)
+		}
+		return names
+	}
+	m, _ := v.(map[string]any)
+	if len(m) == 0 {
 		return append(names, at.String())
 	}
 	for _, k := range slices.Sorted(maps.Keys(m)) {

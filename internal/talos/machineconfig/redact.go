@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/maesh/provider-ichor/internal/redact"
+	"github.com/maesh/provider-ichor/internal/talos/componentconfig"
 	"github.com/maesh/provider-ichor/internal/talos/doctree"
 )
 
@@ -48,6 +49,40 @@ func IsSecret(at doctree.Path, v any) bool {
 	return ok && hasSecretContent(s)
 }
 
+var (
+	// plainSection matches the parts of the embedded Kubernetes files that have no place for a credential.
+	plainSection = regexp.MustCompile(`^((cluster\.apiServer\.auditPolicy|KubeAuditPolicyConfig\.configuration)\.(rules|omitStages)|` +
+		`(cluster\.apiServer\.admissionControl|KubeAdmissionControlConfig)\.configuration\.(defaults|exemptions)|` +
+		`KubeAuthenticationConfig\.configuration\.(anonymous|jwt))(\.|$)`)
+	// kubeletField matches the start of a field in the kubelet configuration.
+	kubeletField = regexp.MustCompile(`^(?:machine\.kubelet\.extraConfig|KubeletConfig\.config)\.(\w+)`)
+	// fileField matches the fields that describe an embedded file, and not its content.
+	fileField = regexp.MustCompile(`^(machine\.files|ExtensionServiceConfig\.configFiles)\.(op|path|permissions|mountPath)$`)
+	// plainArgument matches an argument of a component, followed by its value, if both rule out a credential.
+	plainArgument = regexp.MustCompile(`^[\w.]+\.extraArgs\.([\w-]+=(true|false|\d{1,5}|(\d{1,5}(ms|[smh]))+|[\d.]{7,15}(/\d+|:\d+)?)|` +
+		`[\w-]*(file|path|dir|config)=/[\w./-]*|(feature-gates|runtime-config|\w+-admission-plugins)=[\w=,./-]*)$`)
+)
+
+// isHidden reports whether a diff hides a value. It shows some values that IsSecret keeps out of manifests and support bundles.
+func isHidden(at doctree.Path, v any) bool {
+	if !IsSecret(at, v) {
+		return false
+	}
+	if s, _ := v.(string); hasSecretContent(s) || slices.ContainsFunc(at, redact.IsSecretField) {
+		return true
+	}
+	steps := slices.DeleteFunc(slices.Clone(fieldName(at)), func(step string) bool { return strings.HasPrefix(step, "[") })
+	if len(steps) == 0 {
+		return true
+	}
+	steps[0], _, _ = strings.Cut(steps[0], "/")
+	name := strings.Join(steps, ".")
+	if field := kubeletField.FindStringSubmatch(name); field != nil {
+		return !componentconfig.IsKubeletField(field[1])
+	}
+	return !fileField.MatchString(name) && !plainSection.MatchString(name) && !plainArgument.MatchString(fmt.Sprint(name, "=", v))
+}
+
 // hasSecretContent reports whether a string is a private key or a URL that may contain credentials.
 func hasSecretContent(s string) bool {
 	if decoded, err := base64.StdEncoding.DecodeString(s); err == nil && strings.Contains(string(decoded), "-----BEGIN") {
@@ -65,7 +100,7 @@ func secretsIn(trees ...any) []string {
 	var all []string
 	for _, tree := range trees {
 		doctree.WalkLeaves(tree, nil, func(at doctree.Path, v any) {
-			if s, ok := v.(string); ok && IsSecret(at, v) && len(s) >= minSecret {
+			if s, ok := v.(string); ok && len(s) >= minSecret && isHidden(at, v) {
 				all = append(all, s)
 			}
 		})
@@ -94,7 +129,7 @@ func redactStrings(s string, texts []string) string {
 // formatValue formats a value for display, and hides it if it may be secret.
 func formatValue(at doctree.Path, v any) string {
 	switch s, isText := v.(string); {
-	case IsSecret(at, v):
+	case isHidden(at, v):
 		return hidden
 	case !isText:
 		return fmt.Sprint(v)

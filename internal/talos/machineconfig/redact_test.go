@@ -355,3 +355,22 @@ func TestRedactPatch(t *testing.T) {
 		}
 	}
 }
+
+// TestDiffShowsPlainValues checks both sides of each exception for embedded content.
+func TestDiffShowsPlainValues(t *testing.T) {
+	const secret = "hunter2-hunter2"
+	patch := `machine:
+  files: [{op: create, path: /var/shown, content: ` + secret + `}]
+  kubelet:
+    extraConfig: {cpuManagerPolicy: static, staticPodURLHeader: {a: [` + secret + `]}}
+    extraArgs: {v: "4", volume-plugin-dir: /var/plugins, other: ` + secret + `, client-secret: "12345", other-file: ` + secret + `}`
+	diff := Compare(parse(t, render(t, func(in *Input) { in.Patches = patches(patch) })), parse(t, render(t, nil))).Diff
+	for _, shown := range []string{`op: "create"`, `path: "/var/shown"`, `Policy: "static"`, `v: "4"`, `dir: "/var/plugins"`} {
+		if !strings.Contains(diff, shown) {
+			t.Errorf("the diff lacks %s:\n%s", shown, diff)
+		}
+	}
+	if strings.Contains(diff, secret) || strings.Contains(diff, "12345") {
+		t.Errorf("the diff has a secret:\n%s", diff)
+	}
+}

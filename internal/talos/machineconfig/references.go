@@ -18,7 +18,7 @@ var anyReference = regexp.MustCompile(`\$\{([A-Za-z_]\w{0,62})\}|\$([A-Za-z_]\w{
 // embedded lists the fields whose content is for another program, which may have its own variables.
 var embedded = []string{
 	"files", "configFiles", "content", "contents", "inlineManifests", "manifest", "pods", "pod", "env", "environment", "variables",
-	"extraKernelArgs",
+	"extraKernelArgs", "args", "entrypoint", "command", "rules", "overrides", "baseRuntimeSpecOverrides",
 }
 
 // References returns the texts in the patches that look like variables and are unchanged in a configuration.

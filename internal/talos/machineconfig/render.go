@@ -2,7 +2,6 @@ package machineconfig
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"strings"
@@ -16,7 +15,6 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/config/types/meta"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/network"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/v1alpha1"
-	"github.com/siderolabs/talos/pkg/machinery/config/validation"
 	"go.yaml.in/yaml/v4"
 
 	"github.com/maesh/provider-ichor/internal/redact"
@@ -37,7 +35,7 @@ func Render(in Input) ([]byte, error) {
 	}
 	patched, err := in.applyPatches(generated)
 	if err != nil {
-		return nil, in.withSubstituteHint(err)
+		return nil, in.withScopeHint(in.withSubstituteHint(err))
 	}
 	err = cmp.Or(in.checkFirewall(patched), in.checkEtcdArgs(patched), in.checkEncryptionKeys(generated, patched), in.checkIssuer(patched))
 	if err != nil {
@@ -81,6 +79,7 @@ func (in *Input) generate() (coreconfig.Provider, error) {
 		generate.WithInstallDisk(in.InstallDisk),
 		generate.WithInstallImage(in.InstallImage),
 		generate.WithAdditionalSubjectAltNames(in.CertSANs),
+		generate.WithAllowSchedulingOnControlPlanes(in.AllowsScheduling),
 		generate.WithSkipUnattendedInstallConfig(true), // The generated document can select a disk only by its path.
 	}
 	if in.Network.DNSDomain != "" {
@@ -223,21 +222,4 @@ func mergeMaps(a, b map[string]string) map[string]string {
 	maps.Copy(all, a)
 	maps.Copy(all, b)
 	return all
-}
-
-// metal is the Talos validation mode for a machine that is installed to disk.
-type metal struct{}
-
-func (metal) String() string        { return "metal" }
-func (metal) RequiresInstall() bool { return true }
-func (metal) InContainer() bool     { return false }
-
-// validate returns an error if Talos would reject the configuration, as far as that can be checked without the machine. The error is not
-// redacted and may quote the configuration. validate does not check the Kubernetes version, because support depends on the machine's
-// Talos version; package compat checks it.
-func validate(c coreconfig.Provider) error {
-	if _, err := c.ValidateAsClient(metal{}, validation.WithLocal()); err != nil {
-		return errors.New(redact.OneLine(err))
-	}
-	return nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/block"
+	"github.com/siderolabs/talos/pkg/machinery/constants"
 
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/talos/componentconfig"
@@ -18,6 +19,7 @@ func (c *Config) Settings() (facts.Settings, error) {
 		return facts.Settings{}, err
 	}
 	s := facts.Settings{Network: networkOf(typed), Unusable: append(componentconfig.Unusable(typed), newlyReservedEtcdArgs(typed)...)}
+	s.Doubtful = componentconfig.Doubtful(typed)
 	if n := typed.K8sNetworkConfig(); n != nil {
 		s.PodCIDRs, s.ServiceCIDRs, s.DNSDomain = n.PodCIDRs(), n.ServiceCIDRs(), n.DNSDomain()
 	}
@@ -29,17 +31,57 @@ func (c *Config) Settings() (facts.Settings, error) {
 	}
 	if node := typed.K8sNodeConfig(); node != nil {
 		s.Labels, s.HasTaints = slices.Sorted(maps.Keys(node.Labels())), len(node.Taints()) > 0
-		s.RegistersFQDN = node.RegisterWithFQDN()
+		s.RegistersFQDN, s.SelectsNodeIP = node.RegisterWithFQDN(), len(node.NodeIP().ValidSubnets()) > 0
 	}
+	addVolumes(&s, typed)
+	addServices(&s, typed)
+	return s, nil
+}
+
+func addVolumes(s *facts.Settings, c config.Config) {
 	for _, name := range config.PromotableSystemVolumeNames {
-		if v, exists := typed.Volumes().ByName(name); exists && block.ProvisioningRequested(v.Provisioning()) {
+		if v, exists := c.Volumes().ByName(name); exists && block.ProvisioningRequested(v.Provisioning()) {
 			s.Partitions = append(s.Partitions, name)
 		}
 	}
-	if cluster := typed.Cluster(); cluster != nil {
-		s.ExperimentalEtcdArgs = experimental(cluster.Etcd().ExtraArgs())
+	add := func(name string, p config.VolumeProvisioningConfig) {
+		if selector, isSet := p.DiskSelector().Get(); isSet && selector.String() == systemDisk {
+			s.SystemDiskVolumes = append(s.SystemDiskVolumes, name)
+		}
 	}
-	return s, nil
+	for _, v := range c.UserVolumeConfigs() {
+		add(constants.UserVolumePrefix+v.Name(), v.Provisioning())
+	}
+	for _, v := range c.RawVolumeConfigs() {
+		add(constants.RawVolumePrefix+v.Name(), v.Provisioning())
+	}
+	for _, v := range c.SwapVolumeConfigs() {
+		add(constants.SwapVolumePrefix+v.Name(), v.Provisioning())
+	}
+	// A new partition takes all free space up to maxSize, even with grow: false.
+	ephemeral, _ := c.Volumes().ByName(constants.EphemeralPartitionLabel)
+	selector, isMoved := ephemeral.Provisioning().DiskSelector().Get()
+	s.FillsSystemDisk = !ephemeral.Provisioning().MaxSize().IsPresent() && (!isMoved || selector.String() == systemDisk)
+}
+
+const systemDisk = "system_disk"
+
+func addServices(s *facts.Settings, c config.Config) {
+	for _, e := range c.ExtensionServiceConfigs() {
+		s.ExtensionServices = append(s.ExtensionServices, e.Name())
+	}
+	for _, f := range c.EtcFileConfigs() {
+		s.EtcFiles = append(s.EtcFiles, f.Name())
+	}
+	if api := c.K8sAPIServerConfig(); api != nil {
+		s.APIPort = api.APIPort()
+	}
+	if kubelet := c.K8sKubeletConfig(); kubelet != nil && kubelet.ExtraArgs()["node-ip"] != nil {
+		s.SelectsNodeIP = true
+	}
+	if cluster := c.Cluster(); cluster != nil {
+		s.ExperimentalEtcdArgs, s.SelectsEtcdIP = experimental(cluster.Etcd().ExtraArgs()), len(cluster.Etcd().AdvertisedSubnets()) > 0
+	}
 }
 
 // ComponentArguments returns the arguments that the configuration adds to each Kubernetes component. It is empty if they cannot be read.

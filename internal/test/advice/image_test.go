@@ -381,3 +381,35 @@ func TestRenameDrainsFirst(t *testing.T) {
 		return applied("w-1")(w) && ready("w-1")(w) && !w.Node("shelf-2").Spec.Unschedulable
 	})
 }
+
+// TestInstallerWithBuildTag uses machines that report the whole tag as their Talos version.
+func TestInstallerWithBuildTag(t *testing.T) {
+	const tag = nextTalos + "-board.4"
+	w := newWorld(t)
+	w.grown(1, "cp-1", "w-1")
+	w.editMachine("w-1", func(m *v1alpha1.TalosMachine) {
+		m.Spec.ForProvider.Installer = &v1alpha1.Installer{Image: "example.org/installer:" + tag}
+	})
+	w.versions(nextTalos, kubernetesVersion)
+	w.await("both are upgraded", func(w *world) bool { return w.box("w-1").Talos == tag && isRolledOutNow(w) })
+	if runs := w.cluster().Status.AtProvider.Versions.Talos; !slices.Equal(runs, []string{nextTalos}) {
+		t.Errorf("the cluster reports the versions %q", runs)
+	}
+}
+
+// TestExtensionConfigPrecedesTheExtension adds both in one edit. Without its configuration, the extension would stop the boot.
+func TestExtensionConfigPrecedesTheExtension(t *testing.T) {
+	w := newWorld(t)
+	w.grown(1, "cp-1", "w-1")
+	image := w.box("w-1").Image
+	w.editMachine("w-1", func(m *v1alpha1.TalosMachine) {
+		m.Spec.ForProvider.Installer = &v1alpha1.Installer{Schematic: strings.Repeat("a", 64)}
+		m.Spec.ForProvider.ConfigPatches = []v1alpha1.ConfigPatch{
+			{Inline: "{apiVersion: v1alpha1, kind: ExtensionServiceConfig, name: tailscale, environment: [A=b]}"},
+		}
+	})
+	w.await("the installer has run", func(w *world) bool { return w.box("w-1").Image != image })
+	if !w.runs("w-1", "ExtensionServiceConfig") {
+		t.Error("the machine lacks the configuration of its extension")
+	}
+}

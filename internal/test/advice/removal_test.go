@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
@@ -98,6 +99,12 @@ var nodeStories = []story{
 			do: func(w *world, _ string) {
 				w.hostname("w-2", "w-3")
 			}}},
+	},
+	{
+		name:  "SameLabel",
+		begin: func(w *world) { w.addWithDomains("machine: {}") },
+		told:  configOf("w-2"), ends: ready("w-2"),
+		ways: []follow{{words: "Set a different spec.forProvider.hostname", do: func(w *world, _ string) { w.hostname("w-2", "w-2") }}},
 	},
 	{
 		name:  "LeftoverNode",
@@ -525,4 +532,20 @@ var lateStories = []story{
 			{words: "to leave the machine in its current state, set the annotation", do: func(w *world, told string) { w.accept(told) }},
 		},
 	},
+}
+
+// addWithDomains adds a worker whose hostname differs from that of w-1 only in its domain. It bypasses admission.
+func (w *world) addWithDomains(patch string) {
+	w.grown(1, "cp-1", "w-1")
+	b := w.AddUnconfigured("w-2")
+	w.declare(b)
+	m := w.machine("w-2")
+	m.Spec.ForProvider.Hostname, m.Spec.ForProvider.ConfigPatches = "w-1.example.org", []v1alpha1.ConfigPatch{{Inline: patch}}
+	w.must(w.Update(w.t.Context(), m))
+}
+
+func TestWorkersThatDifferInTheirDomain(t *testing.T) {
+	w := newWorld(t)
+	w.addWithDomains("machine: {kubelet: {registerWithFQDN: true}}")
+	w.await("w-2 is configured", func(w *world) bool { return w.runs("w-2", "w-1.example.org") })
 }

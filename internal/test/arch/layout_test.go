@@ -622,6 +622,7 @@ var layout = map[string]layer{
 		"apis/reasons",
 		"apis/topology/v1alpha1", "apis/v1alpha1", "internal/decide/rules", "internal/ichorctl", "internal/talos/machineconfig",
 	}},
+	"hack/fields":            {},
 	"hack/links":             {},
 	"internal/test/misuse":   {},
 	"internal/test/advice":   {},

@@ -69,7 +69,7 @@ func UsesInventory(p topology.Pool) bool { return p.From != nil && p.From.Class 
 func Cluster(s topology.TalosTopologySpec) v1alpha1.TalosClusterParameters {
 	return v1alpha1.TalosClusterParameters{
 		Endpoint:      s.Endpoint,
-		ControlPlane:  v1alpha1.ControlPlaneParameters{Count: s.ControlPlanes.Count},
+		ControlPlane:  v1alpha1.ControlPlaneParameters{Count: s.ControlPlanes.Count, AllowScheduling: s.ControlPlanes.AllowScheduling},
 		Versions:      s.Versions,
 		ConfigVersion: s.ConfigVersion,
 		Installer:     s.Installer,

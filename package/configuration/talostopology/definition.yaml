@@ -176,6 +176,11 @@ spec:
                 description: ControlPlanes specifies the control plane nodes and their
                   common settings. Required.
                 properties:
+                  allowScheduling:
+                    description: |-
+                      AllowScheduling lets any pod run on the control plane nodes, by removing their taint. A cluster without workers needs it. Default:
+                      false.
+                    type: boolean
                   configPatches:
                     description: |-
                       ConfigPatches are applied to the machine configuration in order: first those of the cluster, then those of the pool or controlPlanes,

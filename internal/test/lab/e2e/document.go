@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
@@ -46,17 +45,9 @@ func (e *E2E) example(name string) (*document, error) {
 	}
 	if e.runs.Talos != "" {
 		d.Spec.Versions = e.runs
-		for i, p := range d.Spec.ConfigPatches {
-			if strings.Contains(p.Inline, "allowSchedulingOnControlPlanes") {
-				d.Spec.ConfigPatches[i].Inline = schedulable // As the example says for this version.
-			}
-		}
 	}
 	return d, nil
 }
-
-// schedulable lets pods run on the control planes of a cluster that begins with Talos 1.14.
-const schedulable = "{apiVersion: v1alpha1, kind: KubeNodeConfig, taints: {$patch: delete}}"
 
 // write applies a document.
 func (e *E2E) write(ctx context.Context, d *document) error {

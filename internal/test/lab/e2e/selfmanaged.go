@@ -91,7 +91,6 @@ func (s *selfManaged) create(ctx context.Context) error {
 	steps[1].edit += "versions: {kubernetes: " + firstKubernetes + "}\n"
 	if s.size == 1 {
 		steps[0].script = fmt.Sprintf("ichorctl init prod --machines %s > prod.yaml", s.address(1))
-		steps[1].edit += "rollout: {acceptDowntime: true}\n"
 	}
 	return sequence(ctx,
 		func(context.Context) error { return os.MkdirAll(s.workDir(), 0o755) },

@@ -101,7 +101,6 @@ func (c *selfManagedCluster) create(ctx context.Context) error {
 	}
 	spec := &c.topology.Spec
 	spec.SecretsRef = &v1alpha1.SecretsBundleReference{Name: "secrets", TalosVersion: spec.Versions.Talos}
-	spec.Rollout.AcceptDowntime = true
 	manifest, err := yaml.Marshal(c.topology)
 	if err = errors.Join(err, os.WriteFile(filepath.Join(c.lab.Dir, "topology.yaml"), manifest, 0o600)); err != nil {
 		return err
