@@ -179,3 +179,17 @@ func TestTag(t *testing.T) {
 		}
 	}
 }
+
+func TestBuildTags(t *testing.T) {
+	for _, tc := range []struct {
+		version, tag string
+		want         bool
+	}{
+		{v13, v13 + "-board.4", true}, {v13, v13 + "_2", true}, {v13, v13, false}, {v13, v13 + "-rc.1", false}, {v13, "my-build", false},
+		{v13 + "-board.4", v13 + "-board.4", false},
+	} {
+		if got := (Spec{Version: tc.version, Image: "example.org/installer:" + tc.tag}).HasBuildTag(); got != tc.want {
+			t.Errorf("the tag %s with Talos %s: got %t, want %t", tc.tag, tc.version, got, tc.want)
+		}
+	}
+}

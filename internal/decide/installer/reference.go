@@ -2,8 +2,9 @@ package installer
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
+
+	"github.com/maesh/provider-ichor/internal/compat"
 )
 
 const (
@@ -73,18 +74,17 @@ func (r reference) isStock() bool { return r.repository == stockRepository }
 // isCustom reports whether the image is neither the stock installer nor from a factory.
 func (r reference) isCustom() bool { return r.repository != "" && r.name == "" }
 
-// buildSuffix matches a version with a suffix, and preRelease the suffixes with which Talos marks an earlier state of that version.
-var (
-	buildSuffix = regexp.MustCompile(`^(v\d+\.\d+\.\d+)[-_+](.+)$`)
-	preRelease  = regexp.MustCompile(`^(alpha|beta|rc)\b`)
-)
-
-// WithoutBuild returns the Talos release that a tag or a version such as v1.13.9-board.4 is built from. Any other text is unchanged.
+// WithoutBuild returns the Talos release that a tag or a version such as v1.13.9-board.4 is built from. Any other text is unchanged, and so
+// is a pre-release of Talos.
 func WithoutBuild(tag string) string {
-	if parts := buildSuffix.FindStringSubmatch(tag); parts != nil && !preRelease.MatchString(parts[2]) {
-		return parts[1]
+	i := strings.IndexAny(tag, "-_+")
+	if i < 0 || compat.Minor(tag[:i]) == "" {
+		return tag
 	}
-	return tag
+	if stage, _, _ := strings.Cut(tag[i+1:], "."); stage == "alpha" || stage == "beta" || stage == "rc" {
+		return tag
+	}
+	return tag[:i]
 }
 
 // HasBuildTag reports whether the tag of the image has a suffix that the desired version lacks. The machine may report that suffix too.

@@ -2,8 +2,8 @@ package rules
 
 import (
 	"fmt"
-	"path"
 	"slices"
+	"strings"
 
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -15,7 +15,7 @@ var waitingExtensions = []string{"bird2", "cloudflared", "lldpd", "nebula", "net
 func missingExtensionConfig(c Change) string {
 	const format = "The extension %s needs a configuration, or the machine never finishes its boot. Add an %s with the name %s"
 	for _, extension := range c.Extensions {
-		switch name := path.Base(extension); {
+		switch name := strings.TrimPrefix(extension, "siderolabs/"); {
 		case c.IsPartial:
 		case slices.Contains(waitingExtensions, name) && !slices.Contains(c.ExtensionServices, name):
 			return fmt.Sprintf(format, name, "ExtensionServiceConfig", name)

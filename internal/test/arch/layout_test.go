@@ -595,7 +595,7 @@ var layout = map[string]layer{
 	// What tests of the product start it with.
 	"internal/test/kit": {
 		imports: []string{
-			"internal/state",
+			"internal/state", "apis/topology/v1alpha1",
 			"apis/v1alpha1", "internal/talos", "internal/test/lab", "internal/test/lab/kubernetes"},
 		never: noTalosAPI,
 	},
