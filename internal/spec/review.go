@@ -35,6 +35,7 @@ func Describe(
 		d.EndpointPort, _ = strconv.Atoi(endpoint.Port())
 	}
 	shared, own := c.Spec.ForProvider.Installer, m.Spec.ForProvider.Installer
+	d.KeepsImage = shared == nil && own == nil
 	if merged := shared.Merge(own); merged.IsCustomized() {
 		d.Extensions = ptr.Deref(merged.Extensions, nil)
 		d.DropsSchematic = shared != nil && (shared.Image != "" || !installer.IsPlain(shared.Schematic))

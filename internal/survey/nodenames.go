@@ -62,7 +62,7 @@ func (o *objects) markHostnames() {
 		for _, k := range byLabel[o.declared[i].ShortHostname()] {
 			switch other := &o.machines[k]; {
 			case k == i:
-			case m.Role == facts.Worker && other.Role == facts.Worker && o.declared[i].Hostname() != o.declared[k].Hostname():
+			case (m.Role == facts.Worker || other.Role == facts.Worker) && o.declared[i].Hostname() != o.declared[k].Hostname():
 				m.SameLabel = append(m.SameLabel, other.Name)
 			default:
 				m.SameHostname = append(m.SameHostname, other.Name)

@@ -14,7 +14,7 @@ type Machine struct {
 	SameMachine []string
 	// SameHostname lists the other approved machines of the cluster that have the same hostname in their spec, sorted by name.
 	SameHostname []string
-	// SameLabel is like SameHostname for two workers whose hostnames differ only in their domain.
+	// SameLabel is like SameHostname for hostnames that differ only in their domain, unless both machines are control planes.
 	SameLabel []string
 	// Nodename is the Node name that the machine reports, or else the current or last known name of its Node. It is empty if the machine is
 	// in maintenance mode or never had a Node. It does not prove that a Node belongs to the machine.

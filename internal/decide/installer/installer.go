@@ -123,9 +123,9 @@ func (s Spec) checkImage(r Running) error {
 		field = "the installer image in a patch"
 	}
 	switch image, want := parse(s.Image), nameFor(r.Platform, r.SecureBoot); {
-	case r.IsInstalled && image.tag != "" && image.tag != s.Version && WithoutBuild(image.tag) != s.Version:
-		return fmt.Errorf("%s installs %s, but versions.talos is %s. Set the image tag to %[3]s, which may have a suffix such as -1", field,
-			image.tag, s.Version)
+	case r.IsInstalled && image.tag != "" && image.tag != s.Version && (s.Patched != "" || WithoutBuild(image.tag) != s.Version):
+		return fmt.Errorf("%s installs %s, but versions.talos is %s. Set the image tag to %[3]s. The field installer.image also accepts a "+
+			"suffix such as -1, or only a digest", field, image.tag, s.Version)
 	case r.Platform != "" && image.name != "" && image.name != want:
 		return fmt.Errorf("%s is a %s, but this machine needs a %s. Set installer.schematic instead of the image, so that each machine "+
 			"gets the image for its platform", field, image.name, want)

@@ -12,14 +12,15 @@ import (
 // peers indexes the machines of a cluster by the values that must be unique.
 type peers struct {
 	// byNode and byMember use the names of the Nodes and of the etcd members.
-	byNode, byMember map[string][]string
-	byAddress        map[netip.Addr][]string
-	virtualIPs       map[netip.Addr]bool
+	byHostname, byNode, byMember map[string][]string
+	byAddress                    map[netip.Addr][]string
+	virtualIPs                   map[netip.Addr]bool
 }
 
 func newPeers() *peers {
 	return &peers{
-		byNode: map[string][]string{}, byMember: map[string][]string{}, byAddress: map[netip.Addr][]string{}, virtualIPs: map[netip.Addr]bool{},
+		byHostname: map[string][]string{}, byNode: map[string][]string{}, byMember: map[string][]string{},
+		byAddress: map[netip.Addr][]string{}, virtualIPs: map[netip.Addr]bool{},
 	}
 }
 
@@ -31,6 +32,7 @@ func (p *peers) add(m *Machine) {
 		return
 	}
 	if m.Hostname != "" && m.IsApproved {
+		p.byHostname[m.Hostname] = append(p.byHostname[m.Hostname], m.Name)
 		p.byNode[m.NodeName()] = append(p.byNode[m.NodeName()], m.Name)
 		if label := firstLabel(m.Hostname); !m.IsWorker {
 			p.byMember[label] = append(p.byMember[label], m.Name)
@@ -82,8 +84,12 @@ func addressInClusterNetwork(c Change) string {
 	return ""
 }
 
+func (c Change) isInClusterNetwork(ip netip.Addr) bool {
+	return slices.ContainsFunc(slices.Concat(c.PodCIDRs, c.ServiceCIDRs), func(p netip.Prefix) bool { return p.Contains(ip) })
+}
+
 func endpointInClusterNetwork(c Change) string {
-	if !slices.ContainsFunc(slices.Concat(c.PodCIDRs, c.ServiceCIDRs), func(p netip.Prefix) bool { return p.Contains(c.Endpoint) }) {
+	if !c.isInClusterNetwork(c.Endpoint) {
 		return ""
 	}
 	return fmt.Sprintf("The endpoint %s is inside the pod network or the Service network, so a pod or a Service can take its address. Use "+
@@ -110,7 +116,11 @@ func addressIsVirtualIP(c Change) string {
 
 func duplicateHostname(c Change) string {
 	const format = "The hostname starts with %q, like that of %s. The machines would share one %s. Set another hostname"
-	switch node, member := c.other(c.peers.byNode[c.NodeName()]), c.other(c.peers.byMember[firstLabel(c.Hostname)]); {
+	sameNode := c.peers.byNode[c.NodeName()]
+	if c.IsPartial { // An unread patch may set registerWithFQDN. The provider checks that.
+		sameNode = c.peers.byHostname[c.Hostname]
+	}
+	switch node, member := c.other(sameNode), c.other(c.peers.byMember[firstLabel(c.Hostname)]); {
 	case !c.IsApproved:
 	case node != "":
 		return fmt.Sprintf(format, c.NodeName(), node, "Node")
@@ -123,12 +133,13 @@ func duplicateHostname(c Change) string {
 // lowerAddress follows Talos, which uses the lowest address of a family on any link.
 func lowerAddress(c Change) string {
 	var had []netip.Addr
-	if c.Previous != nil {
+	if p := c.Previous; p != nil && (c.SelectsNodeIP || !p.SelectsNodeIP) && (c.SelectsEtcdIP || !p.SelectsEtcdIP) {
 		had = linkAddresses(c.Previous.Network)
 	}
 	all := linkAddresses(c.Network)
 	i := slices.IndexFunc(all, func(ip netip.Addr) bool {
-		return ip.BitLen() == c.Address.BitLen() && ip.IsGlobalUnicast() && ip.Less(c.Address) && !slices.Contains(had, ip)
+		return ip.BitLen() == c.Address.BitLen() && ip.IsGlobalUnicast() && ip.Less(c.Address) && !slices.Contains(had, ip) &&
+			!c.isInClusterNetwork(ip)
 	})
 	switch {
 	case i < 0 || c.IsPartial || otherStaticAddress(c) != "":

@@ -15,10 +15,10 @@ func lostEndpoint(c Change) string {
 		"that virtual IP until endpoint has another address, unless a load balancer takes it over", c.Endpoint)
 }
 
-// endpointPort ignores a port that the API server never had, because a proxy on the machines may listen there.
+// endpointPort ignores ports that have always differed, because a proxy on the machines may listen there.
 func endpointPort(c Change) string {
 	isOwn := c.peers.virtualIPs[c.Endpoint] || (c.Endpoint.IsValid() && c.Endpoint == c.Address)
-	hadPort := c.EndpointPort == defaultAPIPort || (c.Previous != nil && c.Previous.APIPort == c.EndpointPort)
+	hadPort := c.EndpointPort == defaultAPIPort || (c.Previous != nil && c.Previous.APIPort == c.Previous.EndpointPort)
 	if c.IsWorker || c.IsPartial || !isOwn || !hadPort || c.APIPort == 0 || c.APIPort == c.EndpointPort {
 		return ""
 	}

@@ -14,16 +14,32 @@ var waitingExtensions = []string{"bird2", "cloudflared", "lldpd", "nebula", "net
 
 func missingExtensionConfig(c Change) string {
 	const format = "The extension %s needs a configuration, or the machine never finishes its boot. Add an %s with the name %s"
-	for _, extension := range c.Extensions {
+	extensions := c.Extensions
+	if c.KeepsImage && c.Previous != nil {
+		extensions = c.Previous.Extensions
+	}
+	for _, extension := range extensions {
 		switch name := strings.TrimPrefix(extension, "siderolabs/"); {
 		case c.IsPartial:
 		case slices.Contains(waitingExtensions, name) && !slices.Contains(c.ExtensionServices, name):
 			return fmt.Sprintf(format, name, "ExtensionServiceConfig", name)
-		case name == "multipath-tools" && !compat.Newer("v1.14.0", c.TalosVersion) && !slices.Contains(c.EtcFiles, "multipath.conf"):
-			return fmt.Sprintf(format, name, "EtcFileConfig", "multipath.conf")
+		case name != "multipath-tools" || compat.Newer("v1.14.0", c.TalosVersion) || slices.Contains(c.EtcFiles, multipathFile):
+		case c.IsRunning && c.Previous != nil && compat.Newer("v1.14.0", c.Previous.TalosVersion):
+			return "From Talos 1.14, the extension multipath-tools needs a configuration that earlier versions reject. Upgrade without that " +
+				"extension, and then add it with an EtcFileConfig that has the name " + multipathFile
+		default:
+			return fmt.Sprintf(format, name, "EtcFileConfig", multipathFile)
 		}
 	}
 	return ""
+}
+
+const multipathFile = "multipath.conf"
+
+// configuresExtension reports whether a change adds a configuration that an extension may wait for.
+func configuresExtension(running, desired facts.Settings) bool {
+	return slices.ContainsFunc(desired.ExtensionServices, func(name string) bool { return !slices.Contains(running.ExtensionServices, name) }) ||
+		(slices.Contains(desired.EtcFiles, multipathFile) && !slices.Contains(running.EtcFiles, multipathFile))
 }
 
 func droppedSchematic(c Change) string {

@@ -53,7 +53,9 @@ type Machine struct {
 	// Extensions are those that the spec names. DropsSchematic is true if they replace the schematic or the image of the cluster.
 	Extensions     []string
 	DropsSchematic bool
-	PinnedImages   []facts.PinnedImage
+	// KeepsImage is true if the spec has no installer, so that the machine keeps its extensions.
+	KeepsImage   bool
+	PinnedImages []facts.PinnedImage
 }
 
 // A Change is the desired state of a machine together with its previous state.

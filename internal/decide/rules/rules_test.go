@@ -129,10 +129,13 @@ func TestRules(t *testing.T) {
 		"RenumberedWorker": {func(c *Change) {
 			c.IsWorker, c.Address, c.Network, c.Previous.Network = true, elsewhere, static(elsewhere), static(own)
 		}, "AddressChange Warning"},
-		"LostEndpoint":        {func(c *Change) { c.Endpoint, c.Previous.Network.Links = elsewhere, virtual(elsewhere) }, "LostEndpoint Warning"},
-		"MovedEndpoint":       {func(c *Change) { c.Endpoint, c.Previous.Network.Links = second, virtual(elsewhere) }, ""},
-		"OtherPort":           {func(c *Change) { c.Endpoint, c.EndpointPort, c.APIPort = own, 6443, 443 }, "EndpointPort Warning"},
-		"ProxyPort":           {func(c *Change) { c.Endpoint, c.EndpointPort, c.APIPort = own, 8443, 6443 }, ""},
+		"LostEndpoint":  {func(c *Change) { c.Endpoint, c.Previous.Network.Links = elsewhere, virtual(elsewhere) }, "LostEndpoint Warning"},
+		"MovedEndpoint": {func(c *Change) { c.Endpoint, c.Previous.Network.Links = second, virtual(elsewhere) }, ""},
+		"OtherPort":     {func(c *Change) { c.Endpoint, c.EndpointPort, c.APIPort = own, 6443, 443 }, "EndpointPort Warning"},
+		"ProxyPort": {func(c *Change) {
+			c.Endpoint, c.EndpointPort, c.APIPort = own, 8443, 6443
+			c.Previous.EndpointPort = 8443
+		}, ""},
 		"LowerAddress":        {func(c *Change) { c.Network = static(own, lower) }, "LowerAddress Warning"},
 		"LowerForEtcd":        {func(c *Change) { c.Network, c.SelectsNodeIP = static(own, lower), true }, "LowerAddress Warning"},
 		"LowerSelected":       {func(c *Change) { c.Network, c.SelectsNodeIP, c.IsWorker = static(own, lower), true, true }, ""},
@@ -145,6 +148,18 @@ func TestRules(t *testing.T) {
 		"ExtensionWithSecret": {func(c *Change) { c.Extensions, c.IsPartial = []string{"newt"}, true }, ""},
 		"Multipath":           {func(c *Change) { c.Extensions = []string{"multipath-tools"} }, ""},
 		"NewMultipath":        {func(c *Change) { c.Extensions, c.TalosVersion = []string{"multipath-tools"}, "v1.14.1" }, "MissingExtensionConfig Warning"},
+		"AddedMultipath": {func(c *Change) {
+			c.Extensions, c.TalosVersion, c.Previous = []string{"multipath-tools"}, "v1.14.1", nil
+		}, "MissingExtensionConfig Warning"},
+		"KeptExtension": {func(c *Change) { c.KeepsImage, c.Previous.Extensions = true, []string{"newt"} }, "MissingExtensionConfig Warning"},
+		"LostSelector": {func(c *Change) {
+			c.Network, c.Previous.Network, c.Previous.SelectsNodeIP = static(own, lower), static(own, lower), true
+		}, "LowerAddress Warning"},
+		"LowerService": {func(c *Change) { c.Network = static(own, inside) }, ""},
+		"MovedPort": {func(c *Change) {
+			c.Endpoint, c.EndpointPort, c.APIPort, c.Previous.EndpointPort, c.Previous.APIPort = own, 443, 6443, 6443, 6443
+		}, "EndpointPort Warning"},
+		"SameLabelWithSecret": {func(c *Change) { c.Hostname, c.Previous, c.IsWorker, c.IsPartial = "b.a.org", nil, true, true }, ""},
 		"Schematic":           {func(c *Change) { c.DropsSchematic = true }, "DroppedSchematic Warning"},
 		"Pinned":              {pinned("v1.35.4", "v1.36.3"), "PinnedImage Warning"},
 		"PinnedCurrent":       {pinned("v1.36.3", "v1.36.3"), ""},

@@ -38,8 +38,7 @@ func addedUnusableSetting(c Change) string {
 // CorrectsBoot reports whether a change removes a setting that a Talos version cannot use, or configures another extension service. Such a
 // change precedes the upgrade to that version.
 func CorrectsBoot(running, desired facts.Settings, version string) bool {
-	return len(without(bootProblems(running, version), bootProblems(desired, version))) > 0 ||
-		slices.ContainsFunc(desired.ExtensionServices, func(name string) bool { return !slices.Contains(running.ExtensionServices, name) })
+	return len(without(bootProblems(running, version), bootProblems(desired, version))) > 0 || configuresExtension(running, desired)
 }
 
 // NewBootProblems describes the settings that one Talos version can use, and a later one cannot.

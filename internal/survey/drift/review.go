@@ -50,7 +50,7 @@ func (s Subject) review(in machineconfig.Input, desired, running *machineconfig.
 	return warnings, refusal
 }
 
-// checkNodeName refuses a new Node name that another worker may also have. The rules see only one machine here.
+// checkNodeName refuses a new Node name that another machine may also have. The rules see only one machine here.
 func (s Subject) checkNodeName(c rules.Change) error {
 	if len(s.sameLabel) == 0 || c.RegistersFQDN || (c.Previous != nil && c.Previous.NodeName() == c.NodeName()) {
 		return nil
@@ -93,9 +93,6 @@ func (c *comparison) correctsBoot(desired *machineconfig.Config) bool {
 		return false
 	}
 	from, _ := c.running.Settings() // The review has already handled an unreadable configuration.
-	if len(from.Unusable) == 0 && !bytes.Contains(desired.Bytes, []byte("ExtensionServiceConfig")) {
-		return false
-	}
 	to, _ := desired.Settings()
 	return rules.CorrectsBoot(from, to, c.talos.Desired)
 }

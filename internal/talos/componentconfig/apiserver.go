@@ -19,7 +19,10 @@ func checkAPIServer(c config.Config) problems {
 	if api == nil {
 		return nil
 	}
-	args := api.ExtraArgs()
+	args := map[string][]string{}
+	for name, values := range api.ExtraArgs() {
+		args[strings.ReplaceAll(name, "_", "-")] = values // Kubernetes accepts both spellings.
+	}
 	all := findReserved(apiServer, args, "tls-min-version")
 	all.between(talos114, "")
 	all = slices.Concat(all, checkArgs(apiServer, args, apiServerArgs...), parseResources(apiServer, api.Resources()),

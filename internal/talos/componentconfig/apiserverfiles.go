@@ -130,6 +130,18 @@ func checkAuthorizers(c config.Config, api config.K8sAPIServerConfig) (found pro
 	return validate("the list of authorizers", map[string]any{"authorizers": list}, lenient, validateAuthorizers)
 }
 
+// checkBuiltInAuthorizers reports a list with which the API server starts, but may deny the requests of controllers or kubelets.
+func checkBuiltInAuthorizers(c config.Config, api config.K8sAPIServerConfig) (found problems) {
+	all := c.K8sAuthorizerConfigs()
+	for _, kind := range slices.Sorted(maps.Keys(builtInAuthorizers)) {
+		hasKind := func(a config.K8sAuthorizerConfig) bool { return a.Type() == kind }
+		if len(all) > 0 && !api.InjectDefaultAuthorizers() && !slices.ContainsFunc(all, hasKind) {
+			found.addf("no KubeAuthorizerConfig has the type %s, which Kubernetes components need", kind)
+		}
+	}
+	return found
+}
+
 func validateAuthorizers(a *apiserverv1.AuthorizationConfiguration) field.ErrorList {
 	apiserverv1.SetObjectDefaults_AuthorizationConfiguration(a)
 	for _, entry := range a.Authorizers {

@@ -27,11 +27,17 @@ func checkFiles(m config.MachineConfig) (found problems) {
 				repeated.addf("machine.files has %s more than once", criFile)
 			}
 		case op == "create" && !isInVar(f.Path()) && path.Dir(f.Path()) != constants.ManifestsDirectory:
-			found.addf("machine.files[%d] creates a file outside /var", i)
+			found.addf("machine.files[%d] creates a file outside /var, the only place for new files", i)
 		}
 	}
 	repeated.between("", talos114)
 	return append(found, repeated...)
+}
+
+// imageFiles are the starts of the paths at which Talos or an extension has files.
+var imageFiles = []string{
+	"/etc/containerd/", "/etc/cri/", "/etc/hosts", "/etc/iscsi/", "/etc/lvm/", "/etc/multipath", "/etc/nfs", "/etc/nsswitch.conf", "/etc/os-release",
+	"/etc/resolv.conf", "/etc/ssl/certs/ca-certificates", "/lib/", "/usr/",
 }
 
 // checkEditedFiles returns the entries that need a file which a new machine does not have.
@@ -40,8 +46,9 @@ func checkEditedFiles(m config.MachineConfig) (found problems) {
 	created := map[string]bool{}
 	for i, f := range files {
 		created[f.Path()] = created[f.Path()] || f.Op() == "create"
-		if isEdit := f.Op() == "overwrite" || f.Op() == "append"; isEdit && !created[f.Path()] && (isInVar(f.Path()) || f.Path() == criFile) {
-			found.addf("machine.files[%d] stops the boot unless its file already exists, so it probably needs op: create", i)
+		mayExist := f.Path() != criFile && slices.ContainsFunc(imageFiles, func(prefix string) bool { return strings.HasPrefix(f.Path(), prefix) })
+		if isEdit := f.Op() == "overwrite" || f.Op() == "append"; isEdit && !created[f.Path()] && !mayExist {
+			found.addf("machine.files[%d] stops the boot unless its file exists, and a new file needs op: create and a path under /var", i)
 		}
 	}
 	return found

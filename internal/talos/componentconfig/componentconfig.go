@@ -52,7 +52,7 @@ func Doubtful(c config.Config) (all []string) {
 	}
 	found := checkEditedFiles(m)
 	if api := c.K8sAPIServerConfig(); api != nil && m.Type().IsControlPlane() {
-		found = slices.Concat(found, checkProbes(c, api), checkPermissions(m, api))
+		found = slices.Concat(found, checkProbes(c, api), checkPermissions(m, api), checkBuiltInAuthorizers(c, api))
 		if !isOfficial(api) {
 			found = append(found, checkMountedFiles(api)...)
 		}

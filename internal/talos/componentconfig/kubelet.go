@@ -104,11 +104,33 @@ var kubeletRules = []kubeletRule{
 		return ptr.Deref(k.SerializeImagePulls, false) && ptr.Deref(k.MaxParallelImagePulls, 1) > 1
 	}},
 	{"eviction-", "a signal in evictionSoft is missing from evictionSoftGracePeriod", func(k *kubeletConfiguration) bool {
-		return slices.ContainsFunc(slices.Collect(maps.Keys(k.EvictionSoft)), func(s string) bool { return k.EvictionSoftGracePeriod[s] == "" })
+		return slices.ContainsFunc(slices.Collect(maps.Keys(k.EvictionSoft)), func(s string) bool {
+			return k.EvictionSoftGracePeriod[s] == "" && k.EvictionSoft[s] != "0%" && k.EvictionSoft[s] != "100%" // Those disable the signal.
+		})
+	}},
+	{"eviction-", "an eviction threshold is neither a percentage nor a quantity such as 500Mi", func(k *kubeletConfiguration) bool {
+		return hasValue(func(v string) bool { return !strings.HasSuffix(v, "%") && !isQuantity(v) }, k.EvictionHard, k.EvictionSoft)
+	}},
+	{"system-reserved", "systemReserved has a value that is not a quantity such as 2Gi", func(k *kubeletConfiguration) bool {
+		return hasValue(func(v string) bool { return !isQuantity(v) }, k.SystemReserved)
+	}},
+	{"kube-reserved", "kubeReserved has a value that is not a quantity such as 2Gi", func(k *kubeletConfiguration) bool {
+		return hasValue(func(v string) bool { return !isQuantity(v) }, k.KubeReserved)
+	}},
+	{"cpu-manager-", "cpuManagerPolicy is neither none nor static", func(k *kubeletConfiguration) bool {
+		return !slices.Contains([]string{"", "none", "static"}, k.CPUManagerPolicy)
+	}},
+	{"feature-gates", "GracefulNodeShutdown: false needs 0s for both shutdown periods", func(k *kubeletConfiguration) bool {
+		isEnabled, isSet := k.FeatureGates["GracefulNodeShutdown"]
+		return isSet && !isEnabled && k.ShutdownGracePeriod.Duration > 0
 	}},
 	{"reserved-", "memoryManagerPolicy: Static needs reservedMemory", func(k *kubeletConfiguration) bool {
 		return k.MemoryManagerPolicy == kubeletv1beta1.StaticMemoryManagerPolicy && len(k.ReservedMemory) == 0
 	}},
+}
+
+func hasValue(matches func(string) bool, all ...map[string]string) bool {
+	return slices.ContainsFunc(all, func(m map[string]string) bool { return slices.ContainsFunc(slices.Collect(maps.Values(m)), matches) })
 }
 
 func checkKubeletValues(fields map[string]any, args map[string][]string) (found problems) {

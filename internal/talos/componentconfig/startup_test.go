@@ -22,7 +22,8 @@ func TestStartup(t *testing.T) {
 		return "\n---\n{apiVersion: v1alpha1, kind: " + kind + ", " + fields + "}"
 	}
 	bare := "machine: {type: controlplane}" + document("KubeAPIServerConfig", "image: 'registry.k8s.io/kube-apiserver:v1.36.3'")
-	rbac := document("KubeAuthorizerConfig", "name: rbac, type: RBAC")
+	node := document("KubeAuthorizerConfig", "name: node, type: Node")
+	rbac := node + document("KubeAuthorizerConfig", "name: rbac, type: RBAC")
 	authentication := func(fields string) string {
 		return bare + rbac + document("KubeAuthenticationConfig", "configuration: {"+fields+"}")
 	}
@@ -35,11 +36,20 @@ func TestStartup(t *testing.T) {
 			"connectionInfo: {type: KubeConfigFile, kubeConfigFile: /etc/a/config}, timeout: "
 	)
 	for config, want := range map[string]string{
-		file("op: create, path: /var/a"):                                                      "",
-		file("op: create, path: /etc/kubernetes/manifests/a"):                                 "",
-		file("op: overwrite, path: /etc/nfsmount.conf"):                                       "",
-		file("op: create, path: /etc/a"):                                                      "outside /var",
-		file("op: create, path: /variable/a"):                                                 "outside /var",
+		file("op: create, path: /var/a"):                                                                     "",
+		file("op: create, path: /etc/kubernetes/manifests/a"):                                                "",
+		file("op: overwrite, path: /etc/nfsmount.conf"):                                                      "",
+		file("op: create, path: /etc/a"):                                                                     "outside /var",
+		file("op: create, path: /variable/a"):                                                                "outside /var",
+		file("op: overwrite, path: /etc/a.conf"):                                                             "doubtful: machine.files[0]",
+		kubelet("extraConfig: {evictionSoft: {memory.available: 0%}, evictionHard: {nodefs.available: 5%}}"): "",
+		kubelet("extraConfig: {evictionHard: {memory.available: 500MB}}"):                                    "an eviction threshold",
+		kubelet("extraConfig: {systemReserved: {memory: 1GB}}"):                                              "systemReserved",
+		kubelet("extraConfig: {kubeReserved: {memory: 1GB}}"):                                                "kubeReserved",
+		kubelet("extraConfig: {cpuManagerPolicy: Static}"):                                                   "cpuManagerPolicy",
+		kubelet("extraConfig: {featureGates: {GracefulNodeShutdown: false}}"):                                "GracefulNodeShutdown",
+		api("extraArgs: {oidc-issuer-url: 'https://a.org', oidc_client_id: a}"):                              "",
+		strings.Replace(authentication(""), node, "", 1):                                                     "doubtful: no KubeAuthorizerConfig has the type Node",
 		file("path: /var/a"):                                                                  "op of machine.files[0]",
 		file("op: append, path: /var/a"):                                                      "doubtful: machine.files[0]",
 		file("op: create, path: /var/a}, {op: append, path: /var/a"):                          "",

@@ -160,6 +160,8 @@ func (e *effects) add(at doctree.Path, s Screen) {
 	found, matched := effectOf(at)
 	if strings.HasPrefix(at[0], "Kube") && (found == atUpgrade || found == addOnSwitch) && doctree.Find(e.want, at[0]) == nil {
 		found, matched = addOnSwitch, at[:1] // Deleting the document disables the add-on.
+	} else if found == addOnSwitch && !disables(at[len(at)-1], doctree.ValueAt(doctree.Find(e.want, at[0]), at[1:]...)) {
+		found = atUpgrade
 	}
 	switch {
 	case found.reboot == Yes:
@@ -177,6 +179,11 @@ func (e *effects) add(at doctree.Path, s Screen) {
 		return
 	}
 	e.deferred[strings.Join(s.path(matched), ".")+" "+found.deferred] = true
+}
+
+// disables reports whether the value of a switch turns its add-on off.
+func disables(field string, value any) bool {
+	return slices.Contains([]string{"disabled=true", "enabled=false", "name=none", "name=custom"}, fmt.Sprint(field, "=", value))
 }
 
 // moduleParameters returns the parameters of each kernel module that has any. The kernel reads them only when it loads the module, and a

@@ -28,6 +28,14 @@ func ownedSettingHint(err error) string {
 	return ""
 }
 
+// taintHint explains why a patch cannot delete the taint of a control plane node, or is empty.
+func (in *Input) taintHint(err error) string {
+	if in.AllowsScheduling && in.Role == RoleControlPlane && strings.Contains(err.Error(), "taints") {
+		return "The patch is not needed, because allowScheduling already removes that taint"
+	}
+	return ""
+}
+
 // withHint appends a sentence, unless it is empty.
 func withHint(problem, hint string) string {
 	if hint == "" {
@@ -101,7 +109,7 @@ func (in *Input) withScopeHint(err error) error {
 	controlPlane.Role = RoleControlPlane
 	if generated, other := controlPlane.generate(); other == nil {
 		if _, other = controlPlane.applyPatches(generated); other == nil {
-			pe.Problem = "it is valid only for control planes, so give it scope: ControlPlane. For a worker, " + pe.Problem
+			pe.Problem = "it is valid only for control planes, so give it only to them, as with scope: ControlPlane. For a worker, " + pe.Problem
 		}
 	}
 	return err

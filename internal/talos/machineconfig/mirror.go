@@ -9,6 +9,7 @@ import (
 
 	coreconfig "github.com/siderolabs/talos/pkg/machinery/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
+	"github.com/siderolabs/talos/pkg/machinery/config/types/k8s"
 
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -51,7 +52,7 @@ func (in *Input) isMirrored(component int, image string) bool {
 // PinnedImages returns the images of the components on the machine that a patch pins.
 func (in *Input) PinnedImages(c *Config) (all []facts.PinnedImage) {
 	for i, image := range c.images {
-		if image == "" || in.isMirrored(i, image) || (i > 0 && in.Role == RoleWorker) {
+		if image == "" || in.isMirrored(i, image) || (i > 0 && in.Role == RoleWorker) || c.lacksProxy(i) {
 			continue
 		}
 		for _, p := range slices.Backward(in.Patches) {
@@ -64,6 +65,12 @@ func (in *Input) PinnedImages(c *Config) (all []facts.PinnedImage) {
 		}
 	}
 	return all
+}
+
+// lacksProxy reports whether a component is a disabled kube-proxy.
+func (c *Config) lacksProxy(component int) bool {
+	typed, err := c.Typed()
+	return err == nil && components[component].document == k8s.KubeProxyConfig && (typed.K8sProxyConfig() == nil || !typed.K8sProxyConfig().Enabled())
 }
 
 var releaseTag = regexp.MustCompile(`^v\d+\.\d+\.\d+`)

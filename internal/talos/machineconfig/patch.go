@@ -43,7 +43,8 @@ func (in *Input) applyPatches(c coreconfig.Provider) (coreconfig.Provider, error
 			err = cmp.Or(in.checkKindsSupported(c), in.checkProtectedFields(c))
 		}
 		if err != nil {
-			return nil, &PatchError{Name: p.Name, Problem: describePatchError(err, loaded.text), Protected: errors.As(err, new(protectedError))}
+			problem := withHint(describePatchError(err, loaded.text), in.taintHint(err))
+			return nil, &PatchError{Name: p.Name, Problem: problem, Protected: errors.As(err, new(protectedError))}
 		}
 	}
 	if err := in.validate(c); err != nil {
@@ -307,7 +308,11 @@ func appendKeys(names []string, v any, at doctree.Path) []string {
 		return append(names, at.String())
 	}
 	for _, k := range slices.Sorted(maps.Keys(m)) {
-		names = appendKeys(names, m[k], at.Child(k))
+		if m[k] != nil {
+			names = appendKeys(names, m[k], at.Child(k))
+		} else { // After a colon without a space, or after an unquoted comma, YAML reads a value as such a key.
+			names = append(names, "a key without a value in "+cmp.Or(at.String(), "the patch"))
+		}
 	}
 	return names
 }

@@ -1,8 +1,10 @@
 package machineconfig
 
 import (
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/siderolabs/talos/pkg/machinery/config/config"
 	"github.com/siderolabs/talos/pkg/machinery/config/types/block"
@@ -45,7 +47,7 @@ func addVolumes(s *facts.Settings, c config.Config) {
 		}
 	}
 	add := func(name string, p config.VolumeProvisioningConfig) {
-		if selector, isSet := p.DiskSelector().Get(); isSet && selector.String() == systemDisk {
+		if selector, isSet := p.DiskSelector().Get(); isSet && selectsSystemDisk(c, selector.String()) {
 			s.SystemDiskVolumes = append(s.SystemDiskVolumes, name)
 		}
 	}
@@ -61,10 +63,22 @@ func addVolumes(s *facts.Settings, c config.Config) {
 	// A new partition takes all free space up to maxSize, even with grow: false.
 	ephemeral, _ := c.Volumes().ByName(constants.EphemeralPartitionLabel)
 	selector, isMoved := ephemeral.Provisioning().DiskSelector().Get()
-	s.FillsSystemDisk = !ephemeral.Provisioning().MaxSize().IsPresent() && (!isMoved || selector.String() == systemDisk)
+	s.FillsSystemDisk = !ephemeral.Provisioning().MaxSize().IsPresent() && (!isMoved || selectsSystemDisk(c, selector.String()))
 }
 
-const systemDisk = "system_disk"
+// selectsSystemDisk reports whether an expression can match only the system disk, as far as its text shows.
+func selectsSystemDisk(c config.Config, expression string) bool {
+	device := ""
+	if install := c.UnattendedInstallConfig(); install != nil {
+		_, _ = fmt.Sscanf(install.VolumeSelector().String(), matchDevice, &device) // Other selectors name no device.
+	} else if c.Machine() != nil {
+		device = c.Machine().Install().Disk()
+	}
+	required := []string{"system_disk", "system_disk == true", fmt.Sprintf(matchDevice, device)}
+	terms := strings.Split(strings.ReplaceAll(expression, "'", `"`), "&&")
+	return !strings.Contains(expression, "||") && !strings.Contains(expression, "!(") &&
+		slices.ContainsFunc(terms, func(term string) bool { return slices.Contains(required, strings.Trim(term, " \n()")) })
+}
 
 func addServices(s *facts.Settings, c config.Config) {
 	for _, e := range c.ExtensionServiceConfigs() {

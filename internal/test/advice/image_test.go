@@ -395,6 +395,11 @@ func TestInstallerWithBuildTag(t *testing.T) {
 	if runs := w.cluster().Status.AtProvider.Versions.Talos; !slices.Equal(runs, []string{nextTalos}) {
 		t.Errorf("the cluster reports the versions %q", runs)
 	}
+	w.editMachine("w-1", func(m *v1alpha1.TalosMachine) { m.Spec.ForProvider.Installer = nil })
+	w.turn()
+	if earlier := w.machine("w-1").Status.AtProvider.EarlierTalosVersion; earlier != talosVersion {
+		t.Errorf("without the image in the spec, the earlier version is %q", earlier)
+	}
 }
 
 // TestExtensionConfigPrecedesTheExtension adds both in one edit. Without its configuration, the extension would stop the boot.

@@ -309,7 +309,7 @@ var layout = map[string]layer{
 	},
 	"internal/controller/talosmachine/status": {
 		imports: []string{
-			"internal/talos/address",
+			"internal/decide/installer", "internal/talos/address",
 			"apis/reasons", "apis/v1alpha1", "internal/decide/deleteguard", "internal/decide/etcd", "internal/decide/facts",
 			"internal/decide/guard", "internal/decide/install", "internal/decide/rejoin", "internal/decide/removal",
 			"internal/decide/step", "internal/decide/upgrade", "internal/decide/volume", "internal/identify", "internal/imagefactory",

@@ -12,6 +12,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/install"
+	"github.com/maesh/provider-ichor/internal/decide/installer"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/identify"
@@ -57,7 +58,9 @@ func SetLive(mg *v1alpha1.TalosMachine, c *v1alpha1.TalosCluster, o survey.Obser
 func setEarlierVersion(mg *v1alpha1.TalosMachine, l facts.Live) {
 	at := &mg.Status.AtProvider
 	runs, known := l.TalosVersion.Get()
-	another := known && at.TalosVersion != "" && at.TalosVersion != runs && at.UUID == v1alpha1.PlainUUID(l.UUID)
+	// The spec determines whether the version of a self-built image has its suffix.
+	isSameImage := facts.Is(l.BootID, at.BootID) && installer.WithoutBuild(runs) == installer.WithoutBuild(at.TalosVersion)
+	another := known && at.TalosVersion != "" && at.TalosVersion != runs && !isSameImage && at.UUID == v1alpha1.PlainUUID(l.UUID)
 	switch {
 	case l.Mode == facts.Maintenance:
 		at.EarlierTalosVersion = ""
