@@ -173,7 +173,10 @@ func worker(w *world) {
 			fault: simulator.FaultResetHangs, reason: reasons.WaitingForReset, words: "stage \"resetting\"",
 			begin: func(w *world) {
 				w.fault("w-1", true, simulator.FaultResetHangs)
-				w.awaitSent(w.now(), "w-1", "Reset", 1) // one that is past the phase that hangs would wipe once it may
+				w.box("w-1").PowerOff() // A reset in progress may already hang, or may be past that phase.
+				off := w.now()
+				w.box("w-1").PowerOn()
+				w.awaitSent(off, "w-1", "Reset", 1)
 			},
 			end: func(w *world) {
 				w.fault("w-1", false, simulator.FaultResetHangs)
