@@ -3,6 +3,7 @@ package model
 import (
 	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/configure"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
@@ -42,7 +43,7 @@ func (d combinations) setVersions(w *healthyCluster, i uint8, o *facts.Machine) 
 
 // blockedByPreflight runs the preflight checks of the product in a cluster that has no other upgrade tool and uses no removed feature.
 func blockedByPreflight(f facts.Cluster, m facts.Machine, spec changeSet) string {
-	desired := upgrade.Versions{Talos: spec.talos(), Kubernetes: spec.kubernetes(kubernetesUpgrade)}
+	desired := compat.Versions{Talos: spec.talos(), Kubernetes: spec.kubernetes(kubernetesUpgrade)}
 	p, required := upgrade.PreflightFor(f, m, desired, false, nil)
 	if !required {
 		return ""
