@@ -106,7 +106,14 @@ func (c *Call) newRootCommand() *cobra.Command {
 	c.flags = genericclioptions.NewConfigFlags(true)
 	c.flags.AddFlags(root.PersistentFlags())
 	root.PersistentFlags().BoolVarP(&c.all, "all-namespaces", "A", false, "Use all namespaces")
-	root.AddCommand(c.newStatusCommand(), c.newDiffCommand(), c.newRenderCommand(), c.newConvertCommand(), c.newPlanCommand(), c.newUICommand())
+	root.AddCommand(
+		c.newStatusCommand(),
+		c.newDiffCommand(),
+		c.newRenderCommand(),
+		c.newConvertCommand(),
+		c.newPlanCommand(),
+		c.newUICommand(),
+	)
 	root.AddCommand(
 		c.newApproveCommand(),
 		c.newRemoveCommand(),

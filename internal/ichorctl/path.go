@@ -71,7 +71,12 @@ func (c *Call) headImage(ctx context.Context, image string) error {
 	if err != nil || c.Registries == nil {
 		return errors.Join(err, errors.ErrUnsupported)
 	}
-	_, err = remote.Head(reference, remote.WithContext(ctx), remote.WithTransport(c.Registries), remote.WithAuthFromKeychain(authn.DefaultKeychain))
+	_, err = remote.Head(
+		reference,
+		remote.WithContext(ctx),
+		remote.WithTransport(c.Registries),
+		remote.WithAuthFromKeychain(authn.DefaultKeychain),
+	)
 	return err
 }
 

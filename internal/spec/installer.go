@@ -33,7 +33,7 @@ func InstallerAt(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory str
 	return i
 }
 
-// HasBuildTag reports whether the installer image of a machine has a tag such as v1.13.9-board.4, which the Talos version in the spec lacks.
+// HasBuildTag reports whether the installer image of a machine has a suffix, as in v1.13.9-board.4, that versions.talos lacks.
 func HasBuildTag(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) bool {
 	i := cmp.Or(ownInstaller(m), c.Spec.ForProvider.Installer)
 	return i != nil && installer.Spec{Version: versions.Pinned(versions.Target(c), m).Talos, Image: i.Image}.HasBuildTag()

@@ -100,7 +100,8 @@ func checkOwnVersions(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) error 
 		return fieldError("versions.talos", pin, err.Error())
 	}
 	// Until the provider records the form of a cluster, the oldest running version has it.
-	if form := cmp.Or(spec.ContractVersion(c), versions.Running(c).Oldest().Talos, target.Talos); compat.HasNewerMinor(form, pin) && !isFormUnknown(c) {
+	form := cmp.Or(spec.ContractVersion(c), versions.Running(c).Oldest().Talos, target.Talos)
+	if compat.HasNewerMinor(form, pin) && !isFormUnknown(c) {
 		return fieldError("versions.talos", pin, fmt.Sprintf("that version lacks the configuration form of the cluster, so its next upgrade "+
 			"would change the form. Set configVersion to v%s, or use a newer version", compat.Minor(pin)))
 	}
@@ -111,7 +112,12 @@ func checkOwnVersions(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) error 
 }
 
 // checkPath validates the input of a machine for each step of the upgrade path of its cluster, and returns the images of those steps.
-func checkPath(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, in machineconfig.Input, w v1alpha1.IntermediateVersions) ([]string, error) {
+func checkPath(
+	c *v1alpha1.TalosCluster,
+	m *v1alpha1.TalosMachine,
+	in machineconfig.Input,
+	w v1alpha1.IntermediateVersions,
+) ([]string, error) {
 	path := versions.Planned(c, w)
 	if !path.Exists() {
 		return nil, nil

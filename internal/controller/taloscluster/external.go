@@ -191,7 +191,10 @@ func (e *external) nextTask(
 		return credentials, nil
 	}
 	tasks := []task{
-		e.pathTask(c, path), e.firstManifestsTask(c, f), e.labelTask(), e.repairTask(f, restore.NextLost, "wipe of old etcd data", "WipedOldData"),
+		e.pathTask(c, path),
+		e.firstManifestsTask(c, f),
+		e.labelTask(),
+		e.repairTask(f, restore.NextLost, "wipe of old etcd data", "WipedOldData"),
 	}
 	if lock == nil || lock.Expired { // A restore supervises its own joins.
 		tasks = append(tasks, e.repairTask(f, bootstrap.NextRepair, "etcd join", "RepairedJoin"))

@@ -97,8 +97,7 @@ func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (_ man
 	switch e.observed.action {
 	case noAction:
 	case actionInstall:
-		if err = e.install(ctx, mg); errors.Is(err, errClusterStarting) || errors.Is(err, errLeftMaintenance) ||
-			errors.Is(err, drift.ErrNoMemory) {
+		if err = e.install(ctx, mg); isPostponed(err) {
 			err = nil
 		}
 	case actionCorrectInstall:
@@ -126,6 +125,11 @@ func (e *external) Update(ctx context.Context, mg *v1alpha1.TalosMachine) (_ man
 		err = e.locks.Release(ctx, mg.ClusterKey(), holderOf(mg, purposeRemoval))
 	}
 	return managed.ExternalUpdate{}, err
+}
+
+// isPostponed reports whether an installation only waits, which is no failure of the reconcile.
+func isPostponed(err error) bool {
+	return errors.Is(err, errClusterStarting) || errors.Is(err, errLeftMaintenance) || errors.Is(err, drift.ErrNoMemory)
 }
 
 // Delete advances the removal by one step.

@@ -38,7 +38,8 @@ const multipathFile = "multipath.conf"
 
 // configuresExtension reports whether a change adds a configuration that an extension may wait for.
 func configuresExtension(running, desired facts.Settings) bool {
-	return slices.ContainsFunc(desired.ExtensionServices, func(name string) bool { return !slices.Contains(running.ExtensionServices, name) }) ||
+	isNew := func(name string) bool { return !slices.Contains(running.ExtensionServices, name) }
+	return slices.ContainsFunc(desired.ExtensionServices, isNew) ||
 		(slices.Contains(desired.EtcFiles, multipathFile) && !slices.Contains(running.EtcFiles, multipathFile))
 }
 

@@ -130,7 +130,12 @@ func TestPreflight(t *testing.T) {
 		"RemovedFeature":  {func(in *input) { in.found.RemovedFeatures = facts.Of([]string{"a flag"}) }, "a flag", true},
 		"UnknownFeatures": {func(in *input) { in.found.RemovedFeatures = facts.Unknown[[]string]("timeout") }, "timeout", true},
 	} {
-		in := input{withAPIServers(t, oldKube), 0, compat.Versions{Talos: current, Kubernetes: newKube}, Findings{facts.Of(""), nil, facts.Of[[]string](nil)}}
+		in := input{
+			withAPIServers(t, oldKube),
+			0,
+			compat.Versions{Talos: current, Kubernetes: newKube},
+			Findings{facts.Of(""), nil, facts.Of[[]string](nil)},
+		}
 		tc.change(&in)
 		got, needsFeatures := "", false
 		if p, required := PreflightFor(in.facts, in.facts.Machines[in.target], in.desired, false, []string{oldKube}); required {
@@ -153,7 +158,8 @@ func TestFollowers(t *testing.T) {
 	} {
 		f := withAPIServers(t, oldKube, oldKube)
 		tc.change(f.Machines)
-		if p, _ := PreflightFor(f, f.Machines[0], compat.Versions{Talos: newer, Kubernetes: oldKube}, false, nil); !slices.Equal(p.Followers, tc.want) {
+		p, _ := PreflightFor(f, f.Machines[0], compat.Versions{Talos: newer, Kubernetes: oldKube}, false, nil)
+		if !slices.Equal(p.Followers, tc.want) {
 			t.Errorf("%s: got %q, want %q", name, p.Followers, tc.want)
 		}
 	}

@@ -57,8 +57,12 @@ var settings = []setting{
 	{minor: 14, controlPlaneOnly: true, patch: document + "KubeServiceAccountConfig\nissuer: {issuerURL: 'https://oidc.example.org'}\n" +
 		"accepted: {issuers: ['https://old.example.org'], audiences: [sts.example.org]}"},
 	{minor: 14, controlPlaneOnly: true, patch: document + "KubeEtcdEncryptionConfig\n$patch: delete"},
-	{minor: 14, controlPlaneOnly: true, patch: document + "KubeEtcdEncryptionConfig\nconfig: {resources: [{resources: [secrets, configmaps], " +
-		"providers: [{secretbox: {keys: [{name: rotated, secret: MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=}]}}, {identity: {}}]}]}"},
+	{
+		minor:            14,
+		controlPlaneOnly: true,
+		patch: document + "KubeEtcdEncryptionConfig\nconfig: {resources: [{resources: [secrets, configmaps], " +
+			"providers: [{secretbox: {keys: [{name: rotated, secret: MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE=}]}}, {identity: {}}]}]}",
+	},
 	{minor: 14, controlPlaneOnly: true, patch: document + "KubeFlannelCNIConfig\n$patch: delete"},
 	{
 		minor:            14,

@@ -47,8 +47,10 @@ func (d *ClusterObjects) hasUnreadPatches() bool {
 	})
 }
 
-func (d *ClusterObjects) hasPins() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Values(d.Machines)), func(m *v1alpha1.TalosMachine) bool { return versions.Pin(m) != "" })
+// dependsOnForm reports whether the configuration form can decide if a change is valid.
+func dependsOnForm(before, after ClusterObjects) bool {
+	isPinned := func(m *v1alpha1.TalosMachine) bool { return versions.Pin(m) != "" }
+	return len(before.patches())+len(after.patches()) > 0 || slices.ContainsFunc(slices.Collect(maps.Values(before.Machines)), isPinned)
 }
 
 func hasDocuments(form string) bool {
@@ -69,7 +71,7 @@ func (f *Files) selectForm(ctx context.Context, key types.NamespacedName, before
 		return before, after
 	}
 	specified := spec.SpecifiedContract(after.Cluster.Spec.ForProvider)
-	if specified == "" && len(before.patches())+len(after.patches()) == 0 && !before.hasPins() {
+	if specified == "" && !dependsOnForm(before, after) {
 		return before, after
 	}
 	older := before

@@ -55,7 +55,9 @@ func (s Subject) checkNodeName(c rules.Change) error {
 	if len(s.sameLabel) == 0 || c.RegistersFQDN || (c.Previous != nil && c.Previous.NodeName() == c.NodeName()) {
 		return nil
 	}
-	return RefusedError{fmt.Errorf("its Node would have the same name as that of %s. Set a different spec.forProvider.hostname", s.sameLabel[0])}
+	return RefusedError{
+		fmt.Errorf("its Node would have the same name as that of %s. Set a different spec.forProvider.hostname", s.sameLabel[0]),
+	}
 }
 
 // mayNeed reports whether a first configuration may have to break a rule, because its cluster does. That is unknown for a former member,

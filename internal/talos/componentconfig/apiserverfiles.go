@@ -118,7 +118,8 @@ func checkAuthorizers(c config.Config, api config.K8sAPIServerConfig) (found pro
 		if a.Webhook() != nil {
 			entry["webhook"] = a.Webhook()
 		}
-		list, found = append(list, entry), append(found, decode[apiserverv1.WebhookConfiguration]("an authorization webhook", a.Webhook(), lenient)...)
+		list = append(list, entry)
+		found = append(found, decode[apiserverv1.WebhookConfiguration]("an authorization webhook", a.Webhook(), lenient)...)
 	}
 	if list == nil && !api.InjectDefaultAuthorizers() {
 		found.addf("KubeAPIServerConfig needs a KubeAuthorizerConfig for each authorizer, such as Node and RBAC")

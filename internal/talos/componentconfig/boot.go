@@ -35,10 +35,8 @@ func checkFiles(m config.MachineConfig) (found problems) {
 }
 
 // imageFiles are the starts of the paths at which Talos or an extension has files.
-var imageFiles = []string{
-	"/etc/containerd/", "/etc/cri/", "/etc/hosts", "/etc/iscsi/", "/etc/lvm/", "/etc/multipath", "/etc/nfs", "/etc/nsswitch.conf", "/etc/os-release",
-	"/etc/resolv.conf", "/etc/ssl/certs/ca-certificates", "/lib/", "/usr/",
-}
+var imageFiles = strings.Fields(`/etc/containerd/ /etc/cri/ /etc/hosts /etc/iscsi/ /etc/lvm/ /etc/multipath /etc/nfs /etc/nsswitch.conf
+	/etc/os-release /etc/resolv.conf /etc/ssl/certs/ca-certificates /lib/ /usr/`)
 
 // checkEditedFiles returns the entries that need a file which a new machine does not have.
 func checkEditedFiles(m config.MachineConfig) (found problems) {
@@ -46,7 +44,8 @@ func checkEditedFiles(m config.MachineConfig) (found problems) {
 	created := map[string]bool{}
 	for i, f := range files {
 		created[f.Path()] = created[f.Path()] || f.Op() == "create"
-		mayExist := f.Path() != criFile && slices.ContainsFunc(imageFiles, func(prefix string) bool { return strings.HasPrefix(f.Path(), prefix) })
+		mayExist := f.Path() != criFile &&
+			slices.ContainsFunc(imageFiles, func(prefix string) bool { return strings.HasPrefix(f.Path(), prefix) })
 		if isEdit := f.Op() == "overwrite" || f.Op() == "append"; isEdit && !created[f.Path()] && !mayExist {
 			found.addf("machine.files[%d] stops the boot unless its file exists, and a new file needs op: create and a path under /var", i)
 		}

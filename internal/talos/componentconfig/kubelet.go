@@ -76,7 +76,8 @@ var kubeletFields = sync.OnceValue(func() map[string]bool {
 func isReservedLabel(label string) bool {
 	key, _, _ := strings.Cut(label, "=")
 	domain, _, hasDomain := strings.Cut("."+key, "/")
-	return hasDomain && (strings.HasSuffix(domain, ".kubernetes.io") || strings.HasSuffix(domain, ".k8s.io")) && !kubeletapis.IsKubeletLabel(key)
+	return hasDomain && (strings.HasSuffix(domain, ".kubernetes.io") || strings.HasSuffix(domain, ".k8s.io")) &&
+		!kubeletapis.IsKubeletLabel(key)
 }
 
 // A kubeletRule is a combination of values with which the kubelet exits. Its own validation cannot be imported.
@@ -99,7 +100,11 @@ var kubeletRules = []kubeletRule{
 	{"minimum-image-", "imageMaximumGCAge is not above imageMinimumGCAge", func(k *kubeletConfiguration) bool {
 		return k.ImageMaximumGCAge.Duration != 0 && k.ImageMaximumGCAge.Duration <= cmp.Or(k.ImageMinimumGCAge.Duration, 2*time.Minute)
 	}},
-	{"container-log-", "containerLogMaxFiles is below 2", func(k *kubeletConfiguration) bool { return ptr.Deref(k.ContainerLogMaxFiles, 5) < 2 }},
+	{
+		"container-log-",
+		"containerLogMaxFiles is below 2",
+		func(k *kubeletConfiguration) bool { return ptr.Deref(k.ContainerLogMaxFiles, 5) < 2 },
+	},
 	{"serialize-", "maxParallelImagePulls needs serializeImagePulls: false", func(k *kubeletConfiguration) bool {
 		return ptr.Deref(k.SerializeImagePulls, false) && ptr.Deref(k.MaxParallelImagePulls, 1) > 1
 	}},

@@ -70,7 +70,8 @@ func (in *Input) PinnedImages(c *Config) (all []facts.PinnedImage) {
 // lacksProxy reports whether a component is a disabled kube-proxy.
 func (c *Config) lacksProxy(component int) bool {
 	typed, err := c.Typed()
-	return err == nil && components[component].document == k8s.KubeProxyConfig && (typed.K8sProxyConfig() == nil || !typed.K8sProxyConfig().Enabled())
+	return err == nil && components[component].document == k8s.KubeProxyConfig &&
+		(typed.K8sProxyConfig() == nil || !typed.K8sProxyConfig().Enabled())
 }
 
 var releaseTag = regexp.MustCompile(`^v\d+\.\d+\.\d+`)

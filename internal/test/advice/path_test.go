@@ -167,7 +167,10 @@ func isRolledOutNow(w *world) bool {
 
 func (w *world) versions(talos, kubernetes string) {
 	w.editCluster(func(c *v1alpha1.TalosCluster) {
-		c.Spec.ForProvider.Versions, c.Spec.ForProvider.Rollout.AcceptDowntime = v1alpha1.ClusterVersions{Talos: talos, Kubernetes: kubernetes}, true
+		c.Spec.ForProvider.Versions, c.Spec.ForProvider.Rollout.AcceptDowntime = v1alpha1.ClusterVersions{
+			Talos:      talos,
+			Kubernetes: kubernetes,
+		}, true
 		c.Generation++
 	})
 }
@@ -205,7 +208,10 @@ func TestPathPassesEveryStep(t *testing.T) {
 	w.topology.Spec.Rollout.Paused = ""
 	w.await("the target is reached", func(w *world) bool { observe(w); return reachesTarget(w) })
 	want := []string{
-		"Before step 1 of 3 (Talos v1.14.1)", "Step 1 of 3 (Talos v1.14.1)", "Step 2 of 3 (Kubernetes v1.36.8)", "Step 3 of 3 (Kubernetes v1.37.4)",
+		"Before step 1 of 3 (Talos v1.14.1)",
+		"Step 1 of 3 (Talos v1.14.1)",
+		"Step 2 of 3 (Kubernetes v1.36.8)",
+		"Step 3 of 3 (Kubernetes v1.37.4)",
 	}
 	if c := w.cluster(); !slices.Equal(seen, want) || c.GetAnnotations()[v1alpha1.AnnotationPath] != "" {
 		t.Errorf("the status has shown %q, and the annotations are %v", seen, c.GetAnnotations())
@@ -216,7 +222,10 @@ func TestPathPassesEveryStep(t *testing.T) {
 func TestPathChecksSecretPatches(t *testing.T) {
 	w := newWorld(t)
 	onPath(func(w *world) {
-		w.createSecret("gates", map[string][]byte{"patch": []byte("machine: {kubelet: {extraConfig: {featureGates: {SidecarContainers: true}}}}")})
+		w.createSecret(
+			"gates",
+			map[string][]byte{"patch": []byte("machine: {kubelet: {extraConfig: {featureGates: {SidecarContainers: true}}}}")},
+		)
 		w.topology.Spec.Pools[0].ConfigPatches = []v1alpha1.ConfigPatch{{SecretKeyRef: &xpv2.LocalSecretKeySelector{Name: "gates", Key: "patch"}}}
 	})(w)
 	w.await("the path is blocked", func(w *world) bool {

@@ -45,7 +45,12 @@ func ClassGroups(s topology.TalosTopologySpec) []Group {
 	for _, p := range s.Pools {
 		if p.From != nil && p.From.Class != "" {
 			from := topology.ClassSource{Class: p.From.Class, Parameters: p.From.Parameters}
-			add(Group{Settings: p.Settings, From: from, Repair: p.Repair, updates: p.WorkerUpdates}, planner.Worker, p.Name, ptr.Deref(p.Replicas, 0))
+			add(
+				Group{Settings: p.Settings, From: from, Repair: p.Repair, updates: p.WorkerUpdates},
+				planner.Worker,
+				p.Name,
+				ptr.Deref(p.Replicas, 0),
+			)
 		}
 	}
 	return out

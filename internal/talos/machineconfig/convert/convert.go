@@ -121,7 +121,8 @@ func (p *patch) moveAdmission() {
 	plugins := []*yaml.Node{}
 	switch {
 	case yamlnode.Text(list, deletion) == "delete": // PodSecurity is the only default.
-		plugins = append(plugins, &yaml.Node{Kind: yaml.MappingNode, Content: append(yamlnode.Mapping("name", yamlnode.Scalar("PodSecurity")).Content, list.Content...)})
+		plugin := yamlnode.Mapping("name", yamlnode.Scalar("PodSecurity"))
+		plugin.Content, plugins = append(plugin.Content, list.Content...), append(plugins, plugin)
 	case list != nil && list.Kind == yaml.SequenceNode:
 		plugins = list.Content
 	default:
@@ -144,7 +145,8 @@ func (p *patch) document(id string, isForControlPlane bool) *yaml.Node {
 	if isForControlPlane {
 		all = &p.controlPlane
 	}
-	if i := slices.IndexFunc(*all, func(d *yaml.Node) bool { return yamlnode.Text(d, "kind") == kind && yamlnode.Text(d, "name") == name }); i >= 0 {
+	hasID := func(d *yaml.Node) bool { return yamlnode.Text(d, "kind") == kind && yamlnode.Text(d, "name") == name }
+	if i := slices.IndexFunc(*all, hasID); i >= 0 {
 		return (*all)[i]
 	}
 	d := yamlnode.Mapping("apiVersion", yamlnode.Scalar("v1alpha1"))

@@ -56,7 +56,8 @@ func effects(t *testing.T, c *machineconfig.Config) map[string]string {
 			all[path] = fmt.Sprint(v)
 		case !v.IsNil():
 			for m := range v.Type().Methods() {
-				isRead := path != "" || strings.HasPrefix(m.Name, "K8s") || strings.HasPrefix(m.Name, "Network") || strings.HasPrefix(m.Name, "Discovery")
+				isRead := path != "" || strings.HasPrefix(m.Name, "K8s") || strings.HasPrefix(m.Name, "Network") ||
+					strings.HasPrefix(m.Name, "Discovery")
 				if isRead && m.Type.NumIn() == 0 && m.Type.NumOut() == 1 {
 					walk(path+"."+m.Name, v.MethodByName(m.Name).Call(nil)[0])
 				}
@@ -163,7 +164,10 @@ func TestPatch(t *testing.T) {
 // TestEarlierDefaults checks that each explained default differs.
 func TestEarlierDefaults(t *testing.T) {
 	const role = machineconfig.RoleControlPlane
-	c := machineconfig.Compare(build(t, role, machineconfig.DocumentForm), build(t, role, machineconfig.DocumentForm, convert.EarlierDefaults, convert.ControlPlaneDefaults))
+	c := machineconfig.Compare(
+		build(t, role, machineconfig.DocumentForm),
+		build(t, role, machineconfig.DocumentForm, convert.EarlierDefaults, convert.ControlPlaneDefaults),
+	)
 	for _, e := range convert.Effects {
 		if !slices.Contains(c.Fields, e.Field) {
 			t.Errorf("%s is not in %q", e.Field, c.Fields)

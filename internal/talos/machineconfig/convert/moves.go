@@ -38,10 +38,10 @@ var moves = []move{
 	{from: "machine.kubelet.clusterDNS", to: "KubeletConfig.clusterDNS"},
 	{from: "machine.kubelet.defaultRuntimeSeccompProfileEnabled", to: "KubeletConfig.defaultRuntimeSeccompProfileEnabled"},
 	{from: "machine.kubelet.credentialProviderConfig", to: "KubeCredentialProviderConfig.configuration"},
-	{from: "machine.kubelet.disableManifestsDirectory", value: onlyDefault("true")},
+	{from: "machine.kubelet.disableManifestsDirectory", value: onlyTrue},
 	{from: "machine.install.image", to: "UnattendedInstallConfig.installer.image"},
 	{from: "machine.install.wipe", to: "UnattendedInstallConfig.provisioning.wipe"},
-	{from: "machine.install.grubUseUKICmdline", value: onlyDefault("true")},
+	{from: "machine.install.grubUseUKICmdline", value: onlyTrue},
 	{from: "machine.features.kubePrism.port", to: "KubePrismConfig.port"},
 	{from: "machine.features.kubePrism.enabled", to: "KubePrismConfig." + deletion, value: deleteIf("false", "true")},
 	{from: "machine.features.hostDNS", to: "ResolverConfig.hostDNS"},
@@ -61,7 +61,7 @@ var moves = []move{
 	{from: "cluster.apiServer.resources", to: "KubeAPIServerConfig.resources"},
 	{from: "cluster.apiServer.certSANs", to: "KubeAPIServerConfig.certExtraSANs"},
 	{from: "cluster.apiServer.auditPolicy", to: "KubeAuditPolicyConfig.configuration", value: unlessDeleted},
-	{from: "cluster.apiServer.disablePodSecurityPolicy", value: onlyDefault("true")},
+	{from: "cluster.apiServer.disablePodSecurityPolicy", value: onlyTrue},
 	{from: "cluster.controllerManager.image", to: "KubeControllerManagerConfig.image"},
 	{from: "cluster.controllerManager.extraArgs", to: "KubeControllerManagerConfig.extraArgs"},
 	{from: "cluster.controllerManager.env", to: "KubeControllerManagerConfig.env"},
@@ -83,7 +83,7 @@ var moves = []move{
 	{from: "cluster.network.cni.flannel.kubeNetworkPoliciesEnabled", to: "KubeFlannelCNIConfig.kubeNetworkPoliciesEnabled"},
 	{from: cniName, to: flannel + "." + deletion, value: deleteIf("none", "flannel")},
 	{from: "cluster.discovery.registries.service.endpoint", to: discovery + ".endpoint"},
-	{from: "cluster.discovery.registries.kubernetes.disabled", value: onlyDefault("true")},
+	{from: "cluster.discovery.registries.kubernetes.disabled", value: onlyTrue},
 	{from: "cluster.discovery.registries.service.disabled", to: discovery + "." + deletion, value: deleteIf("true", "false")},
 	{from: "cluster.discovery.enabled", to: discovery + "." + deletion, value: deleteIf("false", "true")},
 }
@@ -122,8 +122,8 @@ var replacements = map[string]string{
 	"cluster.network.cni":                   "delete the KubeFlannelCNIConfig, and use one KubeExternalManifestConfig for each URL",
 }
 
-// onlyDefault drops a value that the new form always has.
-func onlyDefault(value string) func(*yaml.Node) (*yaml.Node, error) { return deleteIf("", value) }
+// onlyTrue drops a switch that the new form always has on.
+var onlyTrue = deleteIf("", "true")
 
 // deleteIf deletes a document for one value, and keeps it for another.
 func deleteIf(deletes, keeps string) func(*yaml.Node) (*yaml.Node, error) {

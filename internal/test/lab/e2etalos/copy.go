@@ -85,7 +85,9 @@ func (c storedCluster) booted(sc scenario) scenario {
 // copyDir returns the directory of the copy that fits the images and the settings of the lab. A copy is used only on the day on which it
 // was made, so its certificates are recent.
 func (s *suite) copyDir(c storedCluster) string {
-	key := sha256.Sum256(fmt.Append(nil, s.artifacts.Fingerprint, c.profile.patches(), c.profile.lowLoadPatch(), s.started.Format(time.DateOnly)))
+	key := sha256.Sum256(
+		fmt.Append(nil, s.artifacts.Fingerprint, c.profile.patches(), c.profile.lowLoadPatch(), s.started.Format(time.DateOnly)),
+	)
 	return filepath.Join(s.artifacts.Copies, c.name, fmt.Sprintf("%x", key[:8]))
 }
 
