@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -308,7 +309,7 @@ func appendKeys(names []string, v any, at doctree.Path) []string {
 		return append(names, at.String())
 	}
 	for _, k := range slices.Sorted(maps.Keys(m)) {
-		if m[k] != nil {
+		if m[k] != nil || plainKey.MatchString(k) {
 			names = appendKeys(names, m[k], at.Child(k))
 		} else { // After a colon without a space, or after an unquoted comma, YAML reads a value as such a key.
 			names = append(names, "a key without a value in "+cmp.Or(at.String(), "the patch"))
@@ -316,6 +317,9 @@ func appendKeys(names []string, v any, at doctree.Path) []string {
 	}
 	return names
 }
+
+// plainKey matches a key that has the form of a field name.
+var plainKey = regexp.MustCompile(`^[a-z][A-Za-z]{0,39}$`)
 
 // decodeValidDocuments decodes YAML documents up to the first error.
 func decodeValidDocuments(data []byte) []any {

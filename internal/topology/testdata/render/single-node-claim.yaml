@@ -145,14 +145,12 @@ metadata:
     uid: 28c11835-76e0-5ffd-aad2-c8349e425c5a
 spec:
   forProvider:
-    configPatches:
-    - inline: |
-        cluster:
-          allowSchedulingOnControlPlanes: true
-      scope: ControlPlane
     controlPlane:
+      allowScheduling: true
       count: 1
     endpoint: https://127.10.0.11:6443
+    rollout:
+      acceptDowntime: true
     versions:
       kubernetes: v1.35.4
       talos: v1.13.9

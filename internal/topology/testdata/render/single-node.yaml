@@ -103,14 +103,12 @@ metadata:
     uid: 8a07affc-d997-505c-a0d4-2a2914f6d7c6
 spec:
   forProvider:
-    configPatches:
-    - inline: |
-        cluster:
-          allowSchedulingOnControlPlanes: true
-      scope: ControlPlane
     controlPlane:
+      allowScheduling: true
       count: 1
     endpoint: https://127.10.0.11:6443
+    rollout:
+      acceptDowntime: true
     versions:
       kubernetes: v1.35.4
       talos: v1.13.9
