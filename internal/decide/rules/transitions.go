@@ -63,7 +63,7 @@ func experimentalEtcdArgs(c Change) string {
 // removedEtcdArgs leaves an upgrade from an etcd that has these flags to experimentalEtcdArgs.
 func removedEtcdArgs(c Change) string {
 	const lastWithFlags = "3.6"
-	isUpgrade := c.IsRunning && c.Previous != nil && compat.Etcd(c.Previous.TalosVersion) == lastWithFlags
+	isUpgrade := c.IsRunning && c.Previous != nil && compat.Etcd(c.Previous.bootVersion()) == lastWithFlags
 	if len(c.ExperimentalEtcdArgs) == 0 || c.IsWorker || isUpgrade || compat.Etcd(c.TalosVersion) == lastWithFlags {
 		return ""
 	}
