@@ -37,6 +37,21 @@ func (r Running) Newest() Versions { return Versions{Latest(r.Talos), Latest(r.K
 // Oldest returns the oldest running versions, without those of pinned workers.
 func (r Running) Oldest() Versions { return Versions{Oldest(r.Talos), Oldest(r.Kubernetes)} }
 
+// Limit returns the versions that the machines may get if a target has no path, as when its other version is a downgrade. A version that
+// is several steps away stays at the newest running one. Unsupported versions are unchanged, because each machine refuses them.
+func (r Running) Limit(target Versions) Versions {
+	if cmp.Or(checkSupported(target), checkSupported(r.Oldest())) != nil {
+		return target
+	}
+	limit := func(running []string, to string) string {
+		if HasNewerMinor(to, nextMinor(Oldest(running))) {
+			return AtMost(to, Latest(running))
+		}
+		return to
+	}
+	return Versions{limit(r.Talos, target.Talos), limit(r.Kubernetes, target.Kubernetes)}
+}
+
 // A VersionError means that one version of a target is unreachable.
 type VersionError struct {
 	error

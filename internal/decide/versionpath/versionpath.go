@@ -46,7 +46,7 @@ func (p Path) Step(r compat.Running, target compat.Versions) (step compat.Versio
 	if steps, _ := compat.Path(r, target, compat.Waypoints{}); steps != nil {
 		return steps[0], false
 	}
-	return target, true // If there is no path, each machine refuses the versions that it cannot take.
+	return r.Limit(target), true
 }
 
 // Input is the input of Next.

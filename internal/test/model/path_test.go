@@ -84,7 +84,8 @@ func (d paths) moves(w pathWorld, f func(move[pathWorld])) bool {
 		}
 	}
 	_, refused := compat.Path(runningOf(w.runs), w.target, compat.Waypoints{}) // An edit has lost the race with an upgrade.
-	return refused != nil || (w.runs == [2]compat.Versions{w.target, w.target} && w.length == 0)
+	// A machine keeps a newer patch version than the target has.
+	return refused != nil || (w.target.AtMost(w.runs[0]).AtMost(w.runs[1]) == w.target && w.length == 0)
 }
 
 // next returns the versions that a machine gets next. It gets Talos first, never downgrades, and refuses a step that it cannot take.
