@@ -173,10 +173,7 @@ func worker(w *world) {
 			fault: simulator.FaultResetHangs, reason: reasons.WaitingForReset, words: "stage \"resetting\"",
 			begin: func(w *world) {
 				w.fault("w-1", true, simulator.FaultResetHangs)
-				w.box("w-1").PowerOff() // A reset in progress may already hang, or may be past that phase.
-				off := w.now()
-				w.box("w-1").PowerOn()
-				w.awaitSent(off, "w-1", "Reset", 1)
+				w.await("a reset hangs", w.box("w-1").IsHanging) // One that is past that phase would wipe when the previous fault ends.
 			},
 			end: func(w *world) {
 				w.fault("w-1", false, simulator.FaultResetHangs)
