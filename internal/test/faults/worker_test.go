@@ -173,9 +173,7 @@ func worker(w *world) {
 			fault: simulator.FaultResetHangs, reason: reasons.WaitingForReset, words: "stage \"resetting\"",
 			begin: func(w *world) {
 				w.fault("w-1", true, simulator.FaultResetHangs)
-				// An earlier reset may be past the phase that hangs, and would wipe when the previous fault ends.
-				since := w.now()
-				w.await("a reset hangs or is sent", func() bool { return w.box("w-1").IsHanging() || w.count(since, "w-1", "Reset") > 0 })
+				w.awaitSent(w.now(), "w-1", "Reset", 1) // one that is past the phase that hangs would wipe once it may
 			},
 			end: func(w *world) {
 				w.fault("w-1", false, simulator.FaultResetHangs)

@@ -31,7 +31,6 @@ type Machine struct {
 	disks  *diskSet
 	faults *faultSet
 
-	hanging   atomic.Int32 // counts the sequences that a fault holds in their cleanup phase
 	destroyed atomic.Bool
 	ranEtcd37 atomic.Bool // once, and may have left data that an older one does not know
 
@@ -63,9 +62,6 @@ func newMachine(f *Fleet, spec MachineSpec) *Machine {
 	}
 	return m
 }
-
-// IsHanging reports whether a fault holds a reset or a reboot in its cleanup phase.
-func (m *Machine) IsHanging() bool { return m.hanging.Load() > 0 }
 
 // Name is what the fleet calls the machine.
 func (m *Machine) Name() string { return m.spec.Name }

@@ -55,8 +55,6 @@ func (s *system) cleanup(taskName, hangFault string) phase {
 		s.stoppingPods.Store(true)
 		s.campaign()
 		if hangFault != "" && s.m.faults.has(hangFault) {
-			s.m.hanging.Add(1)
-			defer s.m.hanging.Add(-1)
 			<-ctx.Done()
 			return ctx.Err()
 		}
