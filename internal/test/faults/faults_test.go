@@ -18,8 +18,6 @@ type stage struct {
 	// long ones are left out of a short run.
 	long  bool
 	begin func(*world)
-	// until, if set, waits until the fault has had its effect: where the stage before it told the same.
-	until func(*world)
 	// reason of the condition Removal while the fault lasts, and words of its text, which is in testdata/told.txt.
 	reason xpv2.ConditionReason
 	words  string
@@ -53,9 +51,6 @@ func (w *world) endure(machine string, stages []stage) {
 		if i > 0 {
 			stages[i-1].end(w)
 		}
-		if s.until != nil {
-			s.until(w)
-		}
 		w.removalTells(s.fault, machine, s.reason, s.words)
 		if s.then != nil {
 			s.then(w)
@@ -84,6 +79,7 @@ func runCatalog(t *testing.T, complete bool) {
 		{name: "Taken", run: taken},
 		{name: "Reboot", run: reboots},
 		{name: "Worker", run: worker},
+		{name: "FailedResets", run: failedResets, long: true},
 		{name: "Learner", run: learner, long: true},
 		{name: "Gate", run: etcdGate, long: true},
 		{name: "Leave", run: leave},

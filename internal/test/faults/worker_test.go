@@ -156,20 +156,6 @@ func worker(w *world) {
 			end:  off("w-1", simulator.FaultResetLocked),
 		},
 		{
-			fault: simulator.FaultResetFatal, long: true, reason: reasons.Reset, words: "again",
-			begin: on("w-1", simulator.FaultResetFatal), end: off("w-1", simulator.FaultResetFatal),
-		},
-		{
-			fault: simulator.FaultWipeFails, long: true, reason: reasons.Reset, words: "again",
-			until: func(w *world) { w.rebootsAfterReset("w-1") },
-			begin: on("w-1", simulator.FaultWipeFails), end: off("w-1", simulator.FaultWipeFails),
-		},
-		{
-			fault: simulator.FaultPlatformConfig, long: true, reason: reasons.Reset, words: "again",
-			begin: on("w-1", simulator.FaultPlatformConfig), end: off("w-1", simulator.FaultPlatformConfig),
-			until: func(w *world) { w.rebootsAfterReset("w-1") },
-		},
-		{
 			fault: simulator.FaultResetHangs, reason: reasons.WaitingForReset, words: "stage \"resetting\"",
 			begin: func(w *world) {
 				w.fault("w-1", true, simulator.FaultResetHangs)
@@ -205,12 +191,26 @@ func worker(w *world) {
 	w.removed("w-1")
 }
 
-// rebootsAfterReset waits until a machine was sent one more reset and has rebooted after that.
-func (w *world) rebootsAfterReset(name string) {
-	w.t.Helper()
-	w.awaitSent(w.now(), name, "Reset", 1)
-	boot := w.box(name).BootID()
-	w.await(name+" has rebooted", func() bool { return w.box(name).BootID() != boot && w.box(name).Stage() == "running" })
+// failedResets gives each fault its own worker, because the provider resets a machine only twice.
+func failedResets(w *world) {
+	for _, fault := range []string{simulator.FaultResetFatal, simulator.FaultWipeFails, simulator.FaultPlatformConfig} {
+		name := "w-" + fault
+		w.declare(name, v1alpha1.RoleWorker)
+		w.ready(name)
+		before := w.now()
+		w.fault(name, true, fault)
+		w.remove(name)
+		w.removalTells(fault, name, reasons.KeptOut, "after 2 resets")
+		w.awaitSent(before, name, "Reset", 2)
+		w.box(name).PowerOff()
+		w.change(name, func(m *v1alpha1.TalosMachine) {
+			metav1.SetMetaDataAnnotation(&m.ObjectMeta, v1alpha1.AnnotationAcceptUnwipedDisk, w.box(name).UUID())
+		})
+		w.await(name+" is gone", func() bool {
+			m, err := w.machine(w.t.Context(), name)
+			return m == nil && err == nil
+		})
+	}
 }
 
 // moveTo gives the object of a machine another address.
