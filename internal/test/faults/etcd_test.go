@@ -182,7 +182,7 @@ func leaveLate(w *world) {
 			end:   off("cp-4", simulator.FaultAPIDown, simulator.FaultEtcdLeaveLate),
 		},
 		{
-			fault: "the Kubernetes API went with the machine", reason: reasons.NodeUnknown, words: "Kubernetes API of the workload cluster",
+			fault: "the Kubernetes API went with the machine", reason: reasons.VolumesUnknown, words: "Kubernetes API of the workload",
 			begin: on("cp-1", simulator.FaultKubernetesDown), end: off("cp-1", simulator.FaultKubernetesDown),
 		},
 	})
