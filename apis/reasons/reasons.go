@@ -111,7 +111,7 @@ const (
 	// UpdatingManifests means that all machines are up to date, and that CoreDNS and kube-proxy are not. The condition `ManifestsApplied`
 	// has the details.
 	UpdatingManifests = "UpdatingManifests"
-	// PathBlocked means that an upgrade with several steps cannot start its next step. The message names the machine and the cause.
+	// PathBlocked means that an upgrade with several steps cannot start its next step. The message names the cause.
 	PathBlocked = "PathBlocked"
 	// UnsupportedVersion means that the cluster was upgraded manually to a version that this provider version does not support.
 	UnsupportedVersion = "UnsupportedVersion"

@@ -39,6 +39,16 @@ func (e *external) pathOf(f facts.Cluster, c *v1alpha1.TalosCluster, p rollout.P
 	return s
 }
 
+// checkPathExists returns an error if the machines are kept behind the spec because no path leads to it.
+func checkPathExists(c *v1alpha1.TalosCluster) error {
+	target := versions.Target(c)
+	if versions.Recorded(c).Exists() || versions.Step(c) == target {
+		return nil
+	}
+	_, err := compat.Path(versions.Running(c), target, compat.Waypoints{})
+	return err
+}
+
 // position names the current step, as the start of a message. It is empty without a path.
 func (s pathStatus) position() string {
 	switch all := s.Describe(); {

@@ -32,6 +32,8 @@ type rolloutStatus struct {
 	path pathStatus
 	// newer explains how to update the spec after a manual upgrade, and unsupported why that is impossible. Both may be empty.
 	newer, unsupported string
+	// noPath is why the machines are kept behind the spec although no path is in progress, or nil.
+	noPath error
 	// awaitsManifests is true if the bootstrap manifests still have to be applied.
 	awaitsManifests bool
 	// took lists the durations of the latest changes, the most recent first.
@@ -44,6 +46,7 @@ func rolloutOf(f facts.Cluster, c *v1alpha1.TalosCluster, lock *clusterlock.Info
 	return rolloutStatus{
 		Progress: progressOf(f, c, lock), took: recentChanges(f), newer: upgrade.ClusterNotice(f, versions.Target(c)),
 		unsupported:     upgrade.UnsupportedNotice(versions.Running(c)),
+		noPath:          checkPathExists(c),
 		awaitsManifests: nextManifests(c, f) == upgrade.ApplyManifests && allowsUpdates(c),
 		isNew:           !slices.ContainsFunc(f.Machines, func(m facts.Machine) bool { return m.Approved }),
 	}
@@ -149,6 +152,9 @@ func (r rolloutStatus) updatedCondition(progress string) xpv2.Condition {
 	switch {
 	case r.newer != "":
 		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.VersionDiffers, r.newer)
+	case r.noPath != nil:
+		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.PathBlocked,
+			"No upgrade path leads to the versions in the spec: "+r.noPath.Error())
 	case r.awaitsManifests:
 		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.UpdatingManifests,
 			progress+", but CoreDNS and kube-proxy are not. The condition ManifestsApplied has the details")

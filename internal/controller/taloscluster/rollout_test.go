@@ -155,3 +155,22 @@ func TestRolloutOfOlderVersions(t *testing.T) {
 		t.Errorf("%s: %s", got.Reason, got.Message)
 	}
 }
+
+// TestRolloutWithoutPath: a paused machine that was upgraded by hand leaves no path, so the others stay behind the spec.
+func TestRolloutWithoutPath(t *testing.T) {
+	c := newCluster()
+	c.Spec.ForProvider.Versions = v1alpha1.ClusterVersions{Talos: "v1.14.1", Kubernetes: "v1.34.4"}
+	c.Status.AtProvider.Versions = v1alpha1.ObservedVersions{Talos: []string{"v1.12.7"}, Kubernetes: []string{"v1.34.4", "v1.35.6"}}
+	f := controlPlanes(3, func(f *facts.Cluster) {
+		for i := range f.Machines {
+			f.Machines[i].Live = facts.Of(facts.Live{Mode: facts.Configured, TalosVersion: facts.Of("v1.12.7")})
+			f.Machines[i].Node = facts.Of(facts.Node{Exists: true, KubeletVersion: "v1.34.4"})
+			f.Machines[i].Config = facts.Config{Compared: c.Generation}
+		}
+		f.Machines[1].Config.APIServer, f.Machines[1].Config.Frozen = "v1.35.6", true
+	})
+	got := rolloutOf(f, c, nil).condition()
+	if got.Reason != reasons.PathBlocked || !strings.Contains(got.Message, "Set the version to v1.35.6") {
+		t.Errorf("%s: %s", got.Reason, got.Message)
+	}
+}
