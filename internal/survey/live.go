@@ -88,7 +88,7 @@ func queryMachine(ctx context.Context, a Access, m facts.Machine, source facts.S
 	if id.mode == facts.Maintenance {
 		return machineResponse{live: facts.Of(observeMaintenance(ctx, id))}
 	}
-	response := observeConfigured(ctx, id, m.Role, source)
+	response := observeConfigured(talos.ForNewMachine(ctx, m.Install.Phase != ""), id, m.Role, source)
 	if live, isKnown := response.live.Get(); isKnown && m.HasBuildTag {
 		response.live = facts.Of(WithoutBuild(live))
 	}

@@ -92,7 +92,7 @@ func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Acce
 	var status talos.Status
 	var g sync.WaitGroup
 	g.Go(func() {
-		status, err = id.talosAPI.Status(ctx)
+		status, err = id.talosAPI.Status(talos.ForNewMachine(ctx, m.Status.AtProvider.Install != nil))
 		if err == nil && m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane {
 			o.Etcd = observeMember(ctx, id.talosAPI, status)
 		}

@@ -529,6 +529,18 @@ func TestStatusReportsInstallation(t *testing.T) {
 			if got, err := c.Status(t.Context()); err != nil || got.Installation != tc.want || got.InstallError != tc.cause {
 				t.Errorf("Status() = %+v, %v, want installation %d with error %q", got, err, tc.want, tc.cause)
 			}
+			if tc.want != InstallerFailed {
+				return
+			}
+			status := runtime.NewMachineStatus()
+			status.TypedSpec().Stage = runtime.MachineStageRunning
+			if err := m.resources.Destroy(t.Context(), status.Metadata()); err != nil {
+				t.Fatal(err)
+			}
+			m.create(t, status)
+			if got, err := c.Status(ForNewMachine(t.Context(), true)); err != nil || got.Installation != tc.want {
+				t.Errorf("in stage running: Status() = %+v, %v, want installation %d", got, err, tc.want)
+			}
 		})
 	}
 }

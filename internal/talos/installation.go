@@ -26,6 +26,21 @@ const (
 // from the disk, Talos writes it once, and again only for a new installer image.
 const writesAfterFailure = 3
 
+type newMachineKey struct{}
+
+// ForNewMachine returns a context in which Status also reads the installation of a running machine. A machine whose installer has
+// failed can finish its boot within seconds. The read is an additional call, so established machines are spared it.
+func ForNewMachine(ctx context.Context, isNew bool) context.Context {
+	return context.WithValue(ctx, newMachineKey{}, isNew)
+}
+
+// ReadsInstallation reports whether Status reads the installation of a machine in a stage.
+func ReadsInstallation(ctx context.Context, stage string) bool {
+	isNew, _ := ctx.Value(newMachineKey{}).(bool)
+	return stage == runtime.MachineStageBooting.String() || stage == runtime.MachineStageRebooting.String() ||
+		(isNew && stage == runtime.MachineStageRunning.String())
+}
+
 // readInstallation returns the state of the installation, and the error of its last attempt.
 func readInstallation(ctx context.Context, n *conn) (_ Installation, cause string, _ error) {
 	r, err := getResource[*runtime.UnattendedInstallStatus](

@@ -78,8 +78,7 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 		if err != nil {
 			return out, err
 		}
-		out = statusOf(r)
-		if stage := r.TypedSpec().Stage; stage != runtime.MachineStageBooting && stage != runtime.MachineStageRebooting {
+		if out = statusOf(r); !ReadsInstallation(ctx, out.Stage) {
 			return out, nil
 		}
 		out.Installation, out.InstallError, err = readInstallation(ctx, n)

@@ -147,6 +147,16 @@ var unattendedStories = []story{
 		},
 	},
 	{
+		name: "WorkerJoinsFromBootMedium", told: readyOf("w-2"), ends: ready("w-2"),
+		begin: func(w *world) {
+			w.grown(1, "cp-1", "w-1")
+			w.addHalfInstalled("w-2")
+			w.await("it runs", func(w *world) bool { return w.box("w-2").Stage == running })
+			w.wait(4)
+		},
+		ways: []follow{{words: "Check its console, and reboot it", do: func(w *world, _ string) { w.reboot("w-2") }}},
+	},
+	{
 		name: "MemberJoinsFromBootMedium", told: readyOf("cp-4"), ends: gone("cp-4"),
 		begin: func(w *world) {
 			w.grown(3, "cp-1", "cp-2", "cp-3")

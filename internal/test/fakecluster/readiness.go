@@ -1,6 +1,7 @@
 package fakecluster
 
 import (
+	"context"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -58,4 +59,13 @@ func (c *Cluster) SetNodeReady(name string, status corev1.ConditionStatus) {
 	if err := c.Kube.Tracker().Update(nodes, node, ""); err != nil {
 		c.t.Error(err)
 	}
+}
+
+// Status omits the installation in the stages in which the real client does not read it.
+func (a API) Status(ctx context.Context) (talos.Status, error) {
+	s, err := a.Answers.Status(ctx)
+	if !talos.ReadsInstallation(ctx, s.Stage) {
+		s.Installation, s.InstallError = 0, ""
+	}
+	return s, err
 }
