@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
-	talosclient "github.com/siderolabs/talos/pkg/machinery/client"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -47,9 +45,10 @@ provisioning: {diskSelector: {match: system_disk}, minSize: 512MiB, maxSize: 512
 encryption: {provider: luks2, keys: [{slot: 0, nodeID: {}, lockToState: true}]}
 `
 
-// encryption verifies key changes and user volumes on an encrypted worker, which shares its UUID with the control plane node.
+// encryption verifies key changes and user volumes on an encrypted worker, which shares its UUID with the control plane node. Talos 1.14
+// encrypts during its installation. Under emulation, that exceeds a timeout of one minute, and the second attempt destroys the partitions.
 var encryption = scenario{
-	name: "encryption", profile: withoutPods, guests: sharedHardware,
+	name: "encryption", profile: previousMinor, guests: sharedHardware,
 	checks: func(s *suite) []probe.Check {
 		return s.fromMaintenanceMode(slices.Concat([]probe.Check{s.encryptedInstallation()}, s.sharedHardwareChecks(), s.keyChecks(),
 			s.volumeChecks()))
@@ -61,23 +60,11 @@ func (s *suite) encryptedInstallation() probe.Check {
 		Name: "the worker is installed with the encryption recipe of the manual, and a pod writes to its user volume",
 		Run: steps(
 			s.createSharedHardwareCluster, s.setKeys(recipeKey, recipeKey), s.addSharedHardware,
-			s.eventually(rolloutLimit, s.rebootIfAdvised, s.onAll(bootedFromDisk)), s.healthy(),
+			s.eventually(rolloutLimit, s.onAll(bootedFromDisk)), s.healthy(),
 			s.eventually(queryTimeout, s.hasSlots("STATE", "0"), s.hasSlots("EPHEMERAL", "0"), s.hasSlots("u-data", "0")),
 			s.eventually(bootLimit, s.createFileWriter, s.on(s.worker(), hasFile(keptFile, keptContent)), s.deleteFileWriter),
 		),
 	}
-}
-
-// rebootIfAdvised follows the advice for a worker that stays on its boot medium. Talos skips the reboot after the installer if the
-// encryption of the new volumes delays META by a minute, which happens under emulation.
-func (s *suite) rebootIfAdvised(ctx context.Context) error {
-	isAdvised := s.reports(workerName, xpv2.TypeReady, reasons.InstallStalled, "boot medium", "reboot it")(ctx) == nil
-	return s.on(s.worker(), func(ctx context.Context, c *talosclient.Client) error {
-		if !isAdvised || bootedFromDisk(ctx, c) == nil {
-			return nil
-		}
-		return errors.Join(errors.New("the worker must reboot"), c.Reboot(ctx, talosclient.WithPowerCycle))
-	})(ctx)
 }
 
 func (s *suite) keyChecks() []probe.Check {

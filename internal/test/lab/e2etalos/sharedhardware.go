@@ -27,7 +27,7 @@ addresses:
 
 // sharedHardware has two machines with one SMBIOS UUID, which change their addresses when they are configured. Talos would reject a
 // nodeID key for the default UUIDs of the lab.
-var sharedHardware = slices.Repeat([]guest.Spec{{UUID: sharedUUID, StaticAddress: true}}, 2)
+var sharedHardware = slices.Repeat([]guest.Spec{{UUID: sharedUUID, StaticAddress: true, PreviousMinor: true}}, 2)
 
 const sharedUUID = "7b1e5c92-3fa4-4d68-9c07-e2a6d1f3b845"
 
@@ -71,7 +71,7 @@ func (s *suite) removeOnlyWorker() func(context.Context) error {
 func (s *suite) createSharedHardwareCluster(ctx context.Context) error {
 	cluster := s.newCluster()
 	p := &cluster.Spec.ForProvider
-	p.Installer = &v1alpha1.Installer{Image: "registry.example.org/installer:" + s.artifacts.Talos}
+	p.Installer = &v1alpha1.Installer{Image: "registry.example.org/installer:" + s.profile.release.Version}
 	p.ConfigPatches = append(p.ConfigPatches, v1alpha1.ClusterConfigPatch{
 		Inline: staticAddressPatch, Substitute: true,
 	})
