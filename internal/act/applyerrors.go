@@ -3,11 +3,12 @@ package act
 import (
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/maesh/provider-ichor/internal/kube/manifest"
 )
 
 // An ownedError means that another manager owns an object or one of its fields.
@@ -24,7 +25,7 @@ func (e *ownedError) Error() string {
 func explainApplyError(o *unstructured.Unstructured, err error) error {
 	return fmt.Errorf(
 		"cannot apply %s from the Talos bootstrap manifests: %w%s",
-		displayName(o),
+		manifest.Name(o),
 		redactSecretError(o, err),
 		remediation(o, err),
 	)
@@ -35,9 +36,9 @@ func remediation(o *unstructured.Unstructured, err error) string {
 	switch owned := (*ownedError)(nil); {
 	case errors.As(err, &owned):
 		return "; choose one owner: remove it from the other manager, or from the control plane configuration"
-	case errors.Is(err, errNoKind):
+	case errors.Is(err, manifest.ErrNoKind):
 		return "; its CustomResourceDefinition must exist first"
-	case isWebhookError(err):
+	case manifest.IsWebhookError(err):
 		return "; configure the rejecting webhook to allow it"
 	case kerrors.IsInvalid(err) && (strings.Contains(text, "immutable") || strings.Contains(text, "cannot change roleRef")):
 		return "; delete it so that the provider re-creates it: " + deleteCommand(o)
@@ -56,26 +57,9 @@ func deleteCommand(o *unstructured.Unstructured) string {
 	return command
 }
 
-// isWebhookError reports whether an admission webhook denied the request or was unreachable.
-func isWebhookError(err error) bool {
-	return strings.Contains(err.Error(), "admission webhook") || strings.Contains(err.Error(), "failed calling webhook")
-}
-
 // isObjectError reports whether an error is specific to one object, as opposed to a failure of the API server.
 func isObjectError(err error) bool {
-	if errors.Is(err, errNoKind) || errors.As(err, new(*ownedError)) || isWebhookError(err) {
-		return true
-	}
-	s := kerrors.APIStatus(nil)
-	if !errors.As(err, &s) {
-		return false
-	}
-	switch s.Status().Code {
-	case http.StatusUnauthorized, http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
-		return false
-	default: // The API server also returns 500 for an object that it cannot decode.
-		return true
-	}
+	return errors.As(err, new(*ownedError)) || manifest.IsObjectError(err)
 }
 
 // redactSecretError drops the API server's message from an error about a Secret, because the message may quote the Secret's data.

@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"sigs.k8s.io/yaml"
 
+	"github.com/maesh/provider-ichor/internal/kube/manifest"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/test/kit"
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
@@ -70,10 +71,10 @@ func manifestsDiffer(ctx context.Context, carried []talos.Manifest, k kubernetes
 	for _, o := range wanted {
 		same, err := w.same(ctx, o)
 		if err != nil {
-			return nil, fmt.Errorf("cannot compare %s with what Talos carries: %w", displayName(o), redactSecretError(o, err))
+			return nil, fmt.Errorf("cannot compare %s with what Talos carries: %w", manifest.Name(o), redactSecretError(o, err))
 		}
 		if !same {
-			differ = append(differ, displayName(o))
+			differ = append(differ, manifest.Name(o))
 		}
 	}
 	return differ, nil
@@ -82,7 +83,7 @@ func manifestsDiffer(ctx context.Context, carried []talos.Manifest, k kubernetes
 // same reports whether to apply an object would change nothing that counts.
 func (w *manifestApplier) same(ctx context.Context, o *unstructured.Unstructured) (bool, error) {
 	at, err := w.clientFor(o)
-	if errors.Is(err, errNoKind) {
+	if errors.Is(err, manifest.ErrNoKind) {
 		return false, nil
 	}
 	if err != nil {

@@ -14,17 +14,15 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/client-go/discovery/cached/memory"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/restmapper"
 	"k8s.io/client-go/util/csaupgrade"
 
+	"github.com/maesh/provider-ichor/internal/kube/manifest"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -35,26 +33,16 @@ const talosManager = constants.KubernetesFieldManagerName
 // inventory.
 const inventoryKey = "config.k8s.io/owning-inventory"
 
-// errNoKind means that the cluster does not serve a kind. This may be temporary, because the manifests can include its
-// CustomResourceDefinition.
-var errNoKind = errors.New("the cluster does not serve this kind")
-
 // A manifestApplier applies manifests to a cluster. The ssa package of siderolabs/go-kubernetes cannot replace it, even
 // with NoPrune: that package always forces conflicts, so it resets scaled replica counts and takes over the fields of other appliers.
 type manifestApplier struct {
 	kube    kubernetes.Interface
-	objects dynamic.Interface
-	mapper  meta.ResettableRESTMapper
+	objects *manifest.Client
 	onKept  func(what string)
 }
 
 func newManifestApplier(k kubernetes.Interface, objects dynamic.Interface, onKept func(what string)) *manifestApplier {
-	return &manifestApplier{
-		kube:    k,
-		objects: objects,
-		onKept:  onKept,
-		mapper:  restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(k.Discovery())),
-	}
+	return &manifestApplier{kube: k, objects: manifest.NewClient(k.Discovery(), objects), onKept: onKept}
 }
 
 // parseManifests returns the objects of all manifests in creation order, with dependencies first. If an object appears twice, the last
@@ -72,63 +60,21 @@ func parseManifests(manifests []talos.Manifest) ([]*unstructured.Unstructured, e
 				return nil, fmt.Errorf("cannot read Talos manifest %q: it contains an entry that is not a Kubernetes object", m.Name)
 			}
 			out = slices.DeleteFunc(out, func(other *unstructured.Unstructured) bool {
-				return displayName(other) == displayName(o) && other.GroupVersionKind().Group == o.GroupVersionKind().Group
+				return manifest.Name(other) == manifest.Name(o) && other.GroupVersionKind().Group == o.GroupVersionKind().Group
 			})
 			out = append(out, o)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b *unstructured.Unstructured) int { return cmp.Compare(applyRank(a), applyRank(b)) })
+	slices.SortStableFunc(out, func(a, b *unstructured.Unstructured) int {
+		return cmp.Compare(manifest.StageOf(a.GetKind()), manifest.StageOf(b.GetKind()))
+	})
 	return out, nil
-}
-
-func applyRank(o *unstructured.Unstructured) int {
-	switch o.GetKind() {
-	case "Namespace":
-		return 0
-	case "CustomResourceDefinition":
-		return 1
-	case "Deployment", "DaemonSet", "StatefulSet", "Job", "CronJob", "Pod":
-		return 3 // Workloads may need the other objects to start.
-	default:
-		return 2
-	}
-}
-
-// displayName returns the kind, namespace and name of an object, for messages.
-func displayName(o *unstructured.Unstructured) string {
-	if o.GetNamespace() == "" {
-		return o.GetKind() + " " + o.GetName()
-	}
-	return o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName()
-}
-
-// clientFor returns the client for an object, and defaults the object's namespace as Talos does.
-func (w *manifestApplier) clientFor(o *unstructured.Unstructured) (dynamic.ResourceInterface, error) {
-	kind := o.GroupVersionKind()
-	mapping, err := w.mapper.RESTMapping(kind.GroupKind(), kind.Version)
-	if meta.IsNoMatchError(err) {
-		w.mapper.Reset() // An earlier manifest may have defined the kind.
-		mapping, err = w.mapper.RESTMapping(kind.GroupKind(), kind.Version)
-	}
-	if meta.IsNoMatchError(err) {
-		return nil, errNoKind
-	}
-	if err != nil {
-		return nil, err
-	}
-	r := w.objects.Resource(mapping.Resource)
-	if mapping.Scope.Name() == meta.RESTScopeNameRoot {
-		o.SetNamespace("")
-		return r, nil
-	}
-	o.SetNamespace(cmp.Or(o.GetNamespace(), corev1.NamespaceDefault))
-	return r.Namespace(o.GetNamespace()), nil
 }
 
 // apply applies an object and returns the result. Like talosctl, it overwrites manual changes, except for the data of a ConfigMap. It does
 // not overwrite fields that another field manager applies, because the two managers would keep reverting each other.
 func (w *manifestApplier) apply(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
-	at, err := w.clientFor(o)
+	at, err := w.objects.For(o)
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +95,7 @@ func (w *manifestApplier) apply(ctx context.Context, o *unstructured.Unstructure
 	want := o.DeepCopy()
 	keepScale(want, live)
 	for _, key := range keepEditedData(want, live) {
-		w.onKept(key + " in " + displayName(o))
+		w.onKept(key + " in " + manifest.Name(o))
 	}
 	annotations := want.GetAnnotations()
 	if annotations == nil {
@@ -187,7 +133,7 @@ func checkRollout(o *unstructured.Unstructured) error {
 	if err != nil || is.Status == status.CurrentStatus {
 		return nil //nolint:nilerr // An unreadable status must not block indefinitely.
 	}
-	return &RollingOutError{Object: displayName(o), Status: strings.TrimRight(is.Message, ".")}
+	return &RollingOutError{Object: manifest.Name(o), Status: strings.TrimRight(is.Message, ".")}
 }
 
 // upgradeManagedFields migrates an object that Talos 1.12 created to server-side apply. Otherwise a container that was removed from the

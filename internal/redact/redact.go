@@ -55,9 +55,11 @@ func Keys(text string) string {
 
 // Text redacts keys, URL credentials and the values of secret fields, such as password=1234.
 func Text(text string) string {
-	text = secretAssignment.ReplaceAllString(Keys(text), "${1}"+Hidden)
-	return urlUserInfo.ReplaceAllString(text, "://"+Hidden+"@")
+	return URLs(secretAssignment.ReplaceAllString(Keys(text), "${1}"+Hidden))
 }
+
+// URLs redacts the credentials in URLs.
+func URLs(text string) string { return urlUserInfo.ReplaceAllString(text, "://"+Hidden+"@") }
 
 // yamlErrorLine matches the line number in a YAML error. Some errors use the form L2.C1 for line 2.
 var yamlErrorLine = regexp.MustCompile(`\b(?:line |L)(\d+)\b`)

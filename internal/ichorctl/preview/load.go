@@ -24,7 +24,11 @@ import (
 	"github.com/maesh/provider-ichor/internal/crd"
 	"github.com/maesh/provider-ichor/internal/talos/machineconfig"
 	"github.com/maesh/provider-ichor/internal/topology/roster"
+	"github.com/maesh/provider-ichor/internal/yamlstream"
 )
+
+// maxInput leaves ample room for the TalosMachines of the largest cluster.
+const maxInput = 32 << 20
 
 // Files holds the objects that were loaded from manifests. Kinds of other providers are ignored.
 type Files struct {
@@ -47,8 +51,9 @@ type Files struct {
 	secrets         map[types.NamespacedName]*corev1.Secret
 	// sources maps the kind, namespace and name of each object to its file.
 	sources map[string]string
-	// bytes, documents and composed count the input against its limits. composed is the size of the objects that all topologies compose.
-	bytes, documents, composed int
+	input   yamlstream.Splitter
+	// composed is the size of the objects that all topologies compose.
+	composed int
 }
 
 // Load adds the YAML or JSON documents of one file. Errors start with the file name.
@@ -58,7 +63,7 @@ func (f *Files) Load(ctx context.Context, file string, r io.Reader) error {
 		f.clusters, f.topologies = map[types.NamespacedName]*v1alpha1.TalosCluster{}, map[types.NamespacedName]*topology.TalosTopology{}
 		f.sources, f.configMaps, f.configMapErrors = map[string]string{}, map[string]ConfigMaps{}, map[types.NamespacedName]error{}
 	}
-	documents, err := f.splitDocuments(r)
+	documents, err := f.input.Split(r, maxInput)
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}

@@ -1,4 +1,5 @@
-package preview
+// Package yamlstream splits files into their YAML documents or JSON values, within limits. It must never parse a YAML document.
+package yamlstream
 
 import (
 	"bufio"
@@ -16,18 +17,24 @@ import (
 const (
 	// maxDocument is the request limit of the Kubernetes API server.
 	maxDocument = 3 << 20
-	// maxInput and maxDocuments leave ample room for the TalosMachines of the largest cluster.
-	maxInput     = 32 << 20
+	// maxDocuments leaves ample room for the TalosMachines of the largest cluster.
 	maxDocuments = 50_000
 )
 
-// splitDocuments returns the YAML documents or JSON values of a UTF-8 or UTF-16 input. It checks their sizes without parsing them.
-func (f *Files) splitDocuments(r io.Reader) ([][]byte, error) {
-	data, err := io.ReadAll(io.LimitReader(transform.NewReader(r, unicode.BOMOverride(transform.Nop)), int64(maxInput-f.bytes)+1))
+// A Splitter counts several files against one set of limits.
+type Splitter struct{ bytes, documents int }
+
+// Size returns the number of bytes that were read.
+func (s *Splitter) Size() int { return s.bytes }
+
+// Split returns the YAML documents or JSON values of a UTF-8 or UTF-16 input. It checks their sizes without parsing them.
+// maxInput limits the size of all inputs together.
+func (s *Splitter) Split(r io.Reader, maxInput int) ([][]byte, error) {
+	data, err := io.ReadAll(io.LimitReader(transform.NewReader(r, unicode.BOMOverride(transform.Nop)), int64(maxInput-s.bytes)+1))
 	if err != nil {
 		return nil, err
 	}
-	if f.bytes += len(data); f.bytes > maxInput {
+	if s.bytes += len(data); s.bytes > maxInput {
 		return nil, fmt.Errorf("the input is larger than %d MiB", maxInput>>20)
 	}
 	if bytes.IndexByte(data, 0) >= 0 {
@@ -39,11 +46,11 @@ func (f *Files) splitDocuments(r io.Reader) ([][]byte, error) {
 		if errors.Is(err, io.EOF) {
 			return all, nil
 		}
-		if err != nil {
-			return nil, err
+		if err != nil { // The error would quote the line.
+			return nil, fmt.Errorf("the separator --- after document %d is followed by other text", len(all)+1)
 		}
 		for _, value := range splitJSON(document) {
-			if f.documents++; f.documents > maxDocuments {
+			if s.documents++; s.documents > maxDocuments {
 				return nil, fmt.Errorf("the input has more than %d documents", maxDocuments)
 			}
 			if all = append(all, value); len(value) > maxDocument {
