@@ -45,6 +45,24 @@ const (
 	WorkFailed = "AttemptFailed"
 )
 
+// `AddonsReady` reasons (TalosCluster and topology).
+const (
+	// AddonsFinished means that every add-on was applied and has become ready.
+	AddonsFinished = "AddonsFinished"
+	// AddonPending means that the next add-on waits for the Kubernetes API, or for management policies that allow updates.
+	AddonPending = "AddonPending"
+	// AddonInstalling means that an add-on is being applied, or that one of its objects is not ready yet.
+	AddonInstalling = "AddonInstalling"
+	// AddonSourceMissing means that the ConfigMap or the Secret of an add-on does not exist, or is not shared with the namespace.
+	AddonSourceMissing = "AddonSourceMissing"
+	// AddonInvalid means that the source of an add-on is too large, is not valid, or uses an undefined variable.
+	AddonInvalid = "AddonInvalid"
+	// AddonRefused means that the API server refuses an object of an add-on, or that another tool has already installed it.
+	AddonRefused = "AddonRefused"
+	// AddonNotReady means that an object of an add-on has failed, or is not ready ten minutes after the last change.
+	AddonNotReady = "AddonNotReady"
+)
+
 // EtcdHealthy reasons (TalosCluster).
 const (
 	// EtcdAllHealthy means that every member is a started, healthy voter without alarms.

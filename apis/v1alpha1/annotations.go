@@ -166,6 +166,18 @@ const (
 	// LastRestore in JSON. The provider writes it. Remove it if you restore etcd with talosctl on one of those machines.
 	AnnotationLastRestore = Group + "/last-restore"
 
+	// AnnotationAddonNamespaces on the source of an add-on lists the other namespaces whose clusters may use it, separated by commas. The
+	// value `*` allows all namespaces. The users of those clusters can then read the source.
+	AnnotationAddonNamespaces = Group + "/addon-namespaces"
+
+	// AnnotationAddonParts on the source of an add-on holds its number of parts. The other parts have its name with the suffixes -2, -3 and
+	// so on. The values of a key are concatenated in that order.
+	AnnotationAddonParts = Group + "/addon-parts"
+
+	// AnnotationAddonPrefix followed by the name of an add-on marks the objects that it has applied in the workload cluster. The value is a
+	// digest of the manifest.
+	AnnotationAddonPrefix = "addon." + Group + "/"
+
 	// LabelCluster on Secrets and Leases names the TalosCluster that they belong to.
 	LabelCluster = Group + "/cluster"
 

@@ -27,6 +27,10 @@ const (
 	// that has had such credentials has this condition.
 	TypeCredentialsPublished xpv2.ConditionType = "CredentialsPublished"
 
+	// TypeAddonsReady on a TalosCluster is True when every add-on has finished. Only a cluster that has had add-ons has this condition. It
+	// does not affect Ready.
+	TypeAddonsReady xpv2.ConditionType = "AddonsReady"
+
 	// TypeAccessGranted on a TalosCluster reports whether the group of the published kubeconfig is bound in the workload cluster. Only a
 	// cluster in which that has failed has this condition.
 	TypeAccessGranted xpv2.ConditionType = "AccessGranted"

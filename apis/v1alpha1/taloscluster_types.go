@@ -73,8 +73,8 @@ type TalosClusterParameters struct {
 	// +kubebuilder:validation:MaxLength=512
 	SkipRestoreOf string `json:"skipRestoreOf,omitempty"`
 
-	// Vars defines variables for the patches that set substitute. A name consists of letters, digits and underscores. A value is one line
-	// of at most 1024 characters, and is not confidential.
+	// Vars defines variables for the patches and add-ons that set substitute. A name consists of letters, digits and underscores. A value
+	// is one line of at most 1024 characters, and is not confidential.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	Vars map[string]string `json:"vars,omitempty"`
@@ -83,6 +83,14 @@ type TalosClusterParameters struct {
 	// +optional
 	// +kubebuilder:validation:MaxItems=64
 	ConfigPatches []ClusterConfigPatch `json:"configPatches,omitempty"`
+
+	// Addons lists manifests that the provider applies once, in order, as soon as the Kubernetes API responds. Each add-on starts when the
+	// previous one is ready. The provider never updates or deletes a finished add-on. Default: none.
+	// +optional
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=32
+	Addons []Addon `json:"addons,omitempty"`
 
 	// Rollout controls when and how fast spec changes are applied to the machines. The provider updates the control plane nodes one at a
 	// time, then one worker, then the remaining workers. The rollout stops at the first machine that fails its health checks.
@@ -267,6 +275,11 @@ type TalosClusterObservation struct {
 	// +optional
 	// +listType=set
 	CredentialSecrets []string `json:"credentialSecrets,omitempty"`
+
+	// Addons is the progress of each add-on in the spec.
+	// +optional
+	// +listType=atomic
+	Addons []AddonObservation `json:"addons,omitempty"`
 
 	// Removal is the progress of the teardown. It is set only while the TalosCluster is being deleted.
 	// +optional

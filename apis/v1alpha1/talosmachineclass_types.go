@@ -60,6 +60,14 @@ type TalosMachineClassSpec struct {
 	// +optional
 	Network *ClusterNetwork `json:"network,omitempty"`
 
+	// Addons lists the add-ons of a topology that uses the class for its control plane. A new entry does not affect clusters that are
+	// already running. Default: none.
+	// +optional
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=16
+	Addons []Addon `json:"addons,omitempty"`
+
 	// FailureDomains lists the hosts, racks or zones that fail independently. Each new VM gets the least used one of its pool or control
 	// plane, as machine.failureDomain and as the topology.kubernetes.io/zone label of its Node. VMs outside of a list that is not empty
 	// are replaced. Default: none.

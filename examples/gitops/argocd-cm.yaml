@@ -73,21 +73,22 @@ data:
   # Only its cluster can tell whether an unreachable machine has failed or is rebooting.
   resource.customizations.health.ichor.maesh.dev_TalosMachine: |
     local failures = {
-      AddressConflict = true, ApprovalComposed = true, ApprovalNotDeclared = true, BelowCount = true, ClassNotAllowed = true,
-      ClassNotFound = true, ConfigRejected = true, CredentialsGiven = true, DiskNotWiped = true, DuplicateMachine = true,
-      DuplicateUUID = true, EtcdServes = true, EtcdTooNew = true, FingerprintMismatch = true, ForeignCluster = true,
-      FormTooNew = true, InstallStalled = true, Invalid = true, InventoryUnknown = true, KeptOut = true,
-      KeptUnlisted = true, KeyNotEnrolled = true, KubernetesTooNew = true, LastControlPlane = true, LastProviderNode = true,
-      LimitReached = true, LocalVolumes = true, MachineAnswers = true, MachineNotAllowed = true, MayNotApprove = true,
-      NamespaceTerminating = true, NoAddress = true, NoTargets = true, NotAcknowledged = true, NotAllowed = true,
-      NotBlank = true, NotCancelable = true, NotConfirmed = true, NotOffered = true, NotPausedYet = true,
-      NothingToRollBack = true, PathBlocked = true, ProviderSilent = true, Refused = true, RemoveInstead = true,
-      RestoreFailed = true, ReturnedUnwiped = true, Reverted = true, RolledBack = true, RolloutStopped = true,
-      SelfManaged = true, SnapshotAmbiguous = true, SnapshotUnusable = true, SnapshotsExist = true, Stalled = true,
-      TemplateInvalid = true, UnsupportedVersion = true, UpdateFailed = true, VMFailed = true, VMKept = true,
-      VersionDiffers = true, VolumeNotFound = true, VolumeNotListed = true, ClockSkew = true, DiskLost = true,
-      EtcdAlarm = true, EtcdSplit = true, IdentityChanged = true, IdentityMismatch = true, LastKeyFailed = true,
-      PKIMissing = true, QuorumLost = true, RepairStopped = true, SnapshotStale = true, VMDeleted = true}
+      AddonInvalid = true, AddonNotReady = true, AddonRefused = true, AddressConflict = true, ApprovalComposed = true,
+      ApprovalNotDeclared = true, BelowCount = true, ClassNotAllowed = true, ClassNotFound = true, ConfigRejected = true,
+      CredentialsGiven = true, DiskNotWiped = true, DuplicateMachine = true, DuplicateUUID = true, EtcdServes = true,
+      EtcdTooNew = true, FingerprintMismatch = true, ForeignCluster = true, FormTooNew = true, InstallStalled = true,
+      Invalid = true, InventoryUnknown = true, KeptOut = true, KeptUnlisted = true, KeyNotEnrolled = true,
+      KubernetesTooNew = true, LastControlPlane = true, LastProviderNode = true, LimitReached = true, LocalVolumes = true,
+      MachineAnswers = true, MachineNotAllowed = true, MayNotApprove = true, NamespaceTerminating = true, NoAddress = true,
+      NoTargets = true, NotAcknowledged = true, NotAllowed = true, NotBlank = true, NotCancelable = true,
+      NotConfirmed = true, NotOffered = true, NotPausedYet = true, NothingToRollBack = true, PathBlocked = true,
+      ProviderSilent = true, Refused = true, RemoveInstead = true, RestoreFailed = true, ReturnedUnwiped = true,
+      Reverted = true, RolledBack = true, RolloutStopped = true, SelfManaged = true, SnapshotAmbiguous = true,
+      SnapshotUnusable = true, SnapshotsExist = true, Stalled = true, TemplateInvalid = true, UnsupportedVersion = true,
+      UpdateFailed = true, VMFailed = true, VMKept = true, VersionDiffers = true, VolumeNotFound = true,
+      VolumeNotListed = true, ClockSkew = true, DiskLost = true, EtcdAlarm = true, EtcdSplit = true,
+      IdentityChanged = true, IdentityMismatch = true, LastKeyFailed = true, PKIMissing = true, QuorumLost = true,
+      RepairStopped = true, SnapshotStale = true, VMDeleted = true}
     local conditions = {}
     for _, c in ipairs((obj.status or {}).conditions or {}) do
       conditions[c.type] = c

@@ -57,21 +57,22 @@ spec:
         !status.conditions.exists(c, c.reason == 'OutOfService' && c.type == 'InService' && !has(metadata.deletionTimestamp)) &&
         status.conditions.exists(c, c.status == 'False' && c.type != 'Removable' &&
           c.reason in [
-            'AddressConflict', 'ApprovalComposed', 'ApprovalNotDeclared', 'BelowCount', 'ClassNotAllowed',
-            'ClassNotFound', 'ConfigRejected', 'CredentialsGiven', 'DiskNotWiped', 'DuplicateMachine',
-            'DuplicateUUID', 'EtcdServes', 'EtcdTooNew', 'FingerprintMismatch', 'ForeignCluster',
-            'FormTooNew', 'InstallStalled', 'Invalid', 'InventoryUnknown', 'KeptOut',
-            'KeptUnlisted', 'KeyNotEnrolled', 'KubernetesTooNew', 'LastControlPlane', 'LastProviderNode',
-            'LimitReached', 'LocalVolumes', 'MachineAnswers', 'MachineNotAllowed', 'MayNotApprove',
-            'NamespaceTerminating', 'NoAddress', 'NoTargets', 'NotAcknowledged', 'NotAllowed',
-            'NotBlank', 'NotCancelable', 'NotConfirmed', 'NotOffered', 'NotPausedYet',
-            'NothingToRollBack', 'PathBlocked', 'ProviderSilent', 'Refused', 'RemoveInstead',
-            'RestoreFailed', 'ReturnedUnwiped', 'Reverted', 'RolledBack', 'RolloutStopped',
-            'SelfManaged', 'SnapshotAmbiguous', 'SnapshotUnusable', 'SnapshotsExist', 'Stalled',
-            'TemplateInvalid', 'UnsupportedVersion', 'UpdateFailed', 'VMFailed', 'VMKept',
-            'VersionDiffers', 'VolumeNotFound', 'VolumeNotListed', 'ClockSkew', 'DiskLost',
-            'EtcdAlarm', 'EtcdSplit', 'IdentityChanged', 'IdentityMismatch', 'LastKeyFailed',
-            'PKIMissing', 'QuorumLost', 'RepairStopped', 'SnapshotStale', 'VMDeleted'])
+            'AddonInvalid', 'AddonNotReady', 'AddonRefused', 'AddressConflict', 'ApprovalComposed',
+            'ApprovalNotDeclared', 'BelowCount', 'ClassNotAllowed', 'ClassNotFound', 'ConfigRejected',
+            'CredentialsGiven', 'DiskNotWiped', 'DuplicateMachine', 'DuplicateUUID', 'EtcdServes',
+            'EtcdTooNew', 'FingerprintMismatch', 'ForeignCluster', 'FormTooNew', 'InstallStalled',
+            'Invalid', 'InventoryUnknown', 'KeptOut', 'KeptUnlisted', 'KeyNotEnrolled',
+            'KubernetesTooNew', 'LastControlPlane', 'LastProviderNode', 'LimitReached', 'LocalVolumes',
+            'MachineAnswers', 'MachineNotAllowed', 'MayNotApprove', 'NamespaceTerminating', 'NoAddress',
+            'NoTargets', 'NotAcknowledged', 'NotAllowed', 'NotBlank', 'NotCancelable',
+            'NotConfirmed', 'NotOffered', 'NotPausedYet', 'NothingToRollBack', 'PathBlocked',
+            'ProviderSilent', 'Refused', 'RemoveInstead', 'RestoreFailed', 'ReturnedUnwiped',
+            'Reverted', 'RolledBack', 'RolloutStopped', 'SelfManaged', 'SnapshotAmbiguous',
+            'SnapshotUnusable', 'SnapshotsExist', 'Stalled', 'TemplateInvalid', 'UnsupportedVersion',
+            'UpdateFailed', 'VMFailed', 'VMKept', 'VersionDiffers', 'VolumeNotFound',
+            'VolumeNotListed', 'ClockSkew', 'DiskLost', 'EtcdAlarm', 'EtcdSplit',
+            'IdentityChanged', 'IdentityMismatch', 'LastKeyFailed', 'PKIMissing', 'QuorumLost',
+            'RepairStopped', 'SnapshotStale', 'VMDeleted'])
       current: >-
         !has(metadata.deletionTimestamp) && (status.conditions.exists(c, c.type == 'InService' && c.reason == 'OutOfService') ||
           !status.conditions.exists(c, c.type == 'InService') &&

@@ -133,6 +133,7 @@ func (a *Access) openKubernetes(cluster *v1alpha1.TalosCluster, now time.Time) e
 		return err
 	}
 	cfg.QPS, cfg.Burst = kubeQPS, kubeBurst
+	cfg.WarningHandler = rest.NoWarnings{} // The default handler logs warnings, which can quote the values of an add-on.
 	// Setting a proxy function keeps the transport out of client-go's cache, which retains one transport per certificate indefinitely. This
 	// transport is garbage collected with the Access.
 	cfg.Proxy = http.ProxyFromEnvironment

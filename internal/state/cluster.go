@@ -38,9 +38,13 @@ func (c Cluster) findings(now time.Time) []Finding {
 	})
 	for _, m := range c.Machines {
 		f := OfMachine(m, operated[m.GetName()], now)
-		if f.Reason == reasons.WaitingForCNI && hasCNI { // The CNI is starting on this Node, or has failed there.
+		switch {
+		case f.Reason != reasons.WaitingForCNI:
+		case hasCNI: // The CNI is starting on this Node, or has failed there.
 			f = f.because(string(xpv2.ReasonUnavailable))
 			f.Patience = startPatience
+		case c.UnfinishedAddon() != "": // The add-on may be the CNI, and has its own finding.
+			f.Class = reasons.Queued
 		}
 		if m.IsApprovedControlPlane(c.GetName()) {
 			planes[m.GetName()] = f
@@ -89,11 +93,25 @@ func (c Cluster) ownFindings(planes controlPlanes) (all []Finding, isDownAsPlann
 	all = []Finding{
 		stale, etcd, ready, synced, rollout, r.unless(v1alpha1.TypeTransitioning, corev1.ConditionFalse),
 		r.unlessTrue(v1alpha1.TypeManifestsApplied), r.unlessTrue(v1alpha1.TypeCredentialsPublished), r.unlessTrue(v1alpha1.TypeAccessGranted),
+		c.addonFinding(r),
 	}
 	if backup := r.of(v1alpha1.TypeBackedUp); backup.Class == reasons.Failed { // Backups are optional, but must not stop.
 		all = append(all, backup)
 	}
 	return all, isDownAsPlanned
+}
+
+// addonFinding returns the finding about the add-ons. Their controller reports a new entry later than Synced does.
+func (c Cluster) addonFinding(r reporter) Finding {
+	name, f := c.UnfinishedAddon(), r.of(v1alpha1.TypeAddonsReady)
+	if name == "" {
+		return Finding{}
+	}
+	if f.IsSettled() {
+		f.Reason, f.Class, f.Message = reasons.AddonPending, reasons.Queued, "The add-on "+name+" has not started yet"
+	}
+	f.Activity = "Installing the add-on " + name
+	return f
 }
 
 // controlPlanes holds the findings of the control planes by name.

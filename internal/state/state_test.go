@@ -44,6 +44,8 @@ func (c *Cluster) set(m *v1alpha1.TalosMachine, status *xpv2.ConditionedStatus, 
 	switch key, value, _ := strings.Cut(word, "="); key {
 	case "out":
 		m.Spec.ForProvider.OutOfService = true
+	case "addon":
+		c.Spec.ForProvider.Addons = []v1alpha1.Addon{{Name: value}}
 	case "node":
 		m.Status.AtProvider.Addresses = []string{"192.0.2.1"}
 	case "waitsFor":
@@ -105,6 +107,9 @@ func TestSummarize(t *testing.T) {
 		"NoCNI":            {"w-1 Ready=WaitingForCNI", "Waiting, WaitingForCNI", delayedPatience, "Blocked, WaitingForCNI"},
 		"ReadyWithoutNode": {"cp-1 Ready+=Available; w-1 Ready=WaitingForCNI", "Waiting, WaitingForCNI", 0, ""},
 		"BrokenCNI":        {"w-1 node Ready+=Available; w-2 Ready=WaitingForCNI", "Waiting, Unavailable", startPatience, "Degraded, Unavailable"},
+		"NewAddon":         {"prod addon=cni AddonsReady+=AddonsFinished", "Changing", 0, ""},
+		"AddonStarts":      {"prod addon=cni AddonsReady=AddonInstalling; w-1 Ready=WaitingForCNI", "Changing Installing the add-on cni", 0, ""},
+		"AddonFails":       {"prod addon=cni AddonsReady=AddonRefused; w-1 Ready=WaitingForCNI", "Blocked, AddonRefused", 0, ""},
 		"NotDrainedYet":    {"w-1 out Synced=ReconcileError", "Waiting, ReconcileError", 0, ""},
 		"Window":           {"w-1 ConfigApplied=OutsideWindow; w-2 ConfigApplied=WaitingForTurn", "Waiting, OutsideWindow", 99 * time.Hour, "Waiting, OutsideWindow"},
 		"Pause":            {"w-1 ConfigApplied=RolloutPaused", "Blocked, RolloutPaused", 0, ""},

@@ -150,7 +150,7 @@ func (in *Input) group(role planner.Role, pool string) *Group {
 // controlPlaneGroup returns nil if the control plane does not use a class.
 func (in *Input) controlPlaneGroup() *Group { return in.group(planner.ControlPlane, "") }
 
-// applyClassDefaults fills in the versions and the networks of a topology that has none. An existing cluster keeps its values, so that a
+// applyClassDefaults fills in the versions, the networks and the add-ons of a topology. An existing cluster keeps its values, so that a
 // change to the class upgrades no cluster.
 func (in *Input) applyClassDefaults() {
 	g := in.controlPlaneGroup()
@@ -172,6 +172,7 @@ func (in *Input) applyClassDefaults() {
 	}
 
 	in.Spec.Network = roster.Network(in.Spec, class, in.Cluster.Object)
+	in.Spec.Addons = roster.Addons(in.Spec, class, in.Cluster.Object)
 }
 
 // imageVersion returns the Talos version for new VMs: that of the current step toward the versions in the spec. After a manual upgrade to

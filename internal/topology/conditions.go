@@ -37,7 +37,8 @@ func Conditions(in *Input, p Plan) []*fnv1.Condition {
 	if len(in.Groups) > 0 || len(p.VMs) > 0 || in.ReportsVMs {
 		all = append(all, vmsReady(in, p))
 	}
-	return slices.Concat(all, mirror(topology.TypeSelfManaged, in.Cluster.SelfManaged), mirror(topology.TypeBackedUp, in.Cluster.BackedUp))
+	return slices.Concat(all, mirror(topology.TypeSelfManaged, in.Cluster.SelfManaged), mirror(topology.TypeBackedUp, in.Cluster.BackedUp),
+		mirror(topology.TypeAddonsReady, in.Cluster.AddonsReady))
 }
 
 // mirror returns a condition of the TalosCluster as a condition of the topology, or nothing if the TalosCluster does not have it.

@@ -104,6 +104,7 @@ type Cluster struct {
 	RefusesTeardown bool
 	SelfManaged     planner.Condition
 	BackedUp        planner.Condition
+	AddonsReady     planner.Condition
 	// Orphaned is true if deleting the TalosCluster leaves the cluster running.
 	Orphaned bool
 	// Object is nil if the TalosCluster does not exist.

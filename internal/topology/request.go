@@ -287,6 +287,7 @@ func (in *Input) observeCluster(r *fnv1.Resource) error {
 		Endpoint: c.Spec.ForProvider.Endpoint, Object: c, Spec: specOf(r.GetResource()), Orphaned: isOrphaned(r.GetResource().AsMap()),
 	}
 	in.Cluster.SelfManaged, in.Cluster.BackedUp = roster.ConditionOf(c, v1alpha1.TypeSelfManaged), roster.ConditionOf(c, v1alpha1.TypeBackedUp)
+	in.Cluster.AddonsReady = roster.ConditionOf(c, v1alpha1.TypeAddonsReady)
 	in.Cluster.RefusesTeardown = c.Status.AtProvider.SelfManaged && !in.Cluster.Orphaned
 	for _, member := range c.Status.AtProvider.Etcd.Members {
 		in.Cluster.EtcdMachines = append(in.Cluster.EtcdMachines, member.Machine)

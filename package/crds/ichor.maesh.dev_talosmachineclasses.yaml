@@ -63,6 +63,75 @@ spec:
             description: A TalosMachineClassSpec describes how to create one machine,
               and who may use the class.
             properties:
+              addons:
+                description: |-
+                  Addons lists the add-ons of a topology that uses the class for its control plane. A new entry does not affect clusters that are
+                  already running. Default: none.
+                items:
+                  description: |-
+                    An Addon is a set of Kubernetes manifests that the provider applies to the cluster once, such as a CNI or a GitOps controller. Set
+                    exactly one of configMapRef and secretRef.
+                  properties:
+                    configMapRef:
+                      description: ConfigMapRef references a ConfigMap whose values
+                        are YAML or JSON manifests, plain or compressed with gzip.
+                      properties:
+                        name:
+                          description: Name is the name of the object. Required.
+                          maxLength: 249
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          type: string
+                        namespace:
+                          description: |-
+                            Namespace is the namespace of the object. In another namespace than that of the cluster, the object must list the namespace of the
+                            cluster in its annotation ichor.maesh.dev/addon-namespaces. Default: the namespace of the cluster.
+                          maxLength: 63
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    name:
+                      description: Name identifies the add-on in the cluster. The
+                        provider treats a new name as a new add-on. Required.
+                      maxLength: 53
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    secretRef:
+                      description: SecretRef references a Secret with the same format.
+                        Messages about the add-on then quote no values.
+                      properties:
+                        name:
+                          description: Name is the name of the object. Required.
+                          maxLength: 249
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          type: string
+                        namespace:
+                          description: |-
+                            Namespace is the namespace of the object. In another namespace than that of the cluster, the object must list the namespace of the
+                            cluster in its annotation ichor.maesh.dev/addon-namespaces. Default: the namespace of the cluster.
+                          maxLength: 63
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    substitute:
+                      description: |-
+                        Substitute replaces ${vars.<name>} with a value from vars, in the strings of the manifests. It also replaces ${cluster.<field>} for
+                        the fields name, namespace, endpoint, host, port, podCIDR, podCIDRs, serviceCIDR, serviceCIDRs and dnsDomain. Default: false.
+                      type: boolean
+                  required:
+                  - name
+                  type: object
+                  x-kubernetes-validations:
+                  - message: exactly one of configMapRef and secretRef must be set
+                    rule: has(self.configMapRef) != has(self.secretRef)
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               addresses:
                 description: |-
                   Addresses lists IPv4 ranges, such as 192.0.2.10-192.0.2.99, with at most 4096 addresses in total. Each new VM gets one address as

@@ -19,6 +19,8 @@ const (
 	TypeVMsReady = "VMsReady"
 	// TypeBackedUp mirrors the condition of the composed TalosCluster.
 	TypeBackedUp = "BackedUp"
+	// TypeAddonsReady mirrors the condition of the composed TalosCluster, if that has one.
+	TypeAddonsReady = "AddonsReady"
 	// TypeSelfManaged mirrors the condition of the composed TalosCluster, if that has one.
 	TypeSelfManaged = "SelfManaged"
 	// TypeSpecObserved names the generation that the other conditions describe, such as "Generation 3". Health checks compare it with the

@@ -127,8 +127,8 @@ type TalosTopologySpec struct {
 	// +optional
 	Snapshots *v1alpha1.SnapshotSchedule `json:"snapshots,omitempty"`
 
-	// Vars defines variables for the patches that set substitute. A name consists of letters, digits and underscores. A value is one line
-	// of at most 1024 characters, and is not confidential.
+	// Vars defines variables for the patches and add-ons that set substitute. A name consists of letters, digits and underscores. A value
+	// is one line of at most 1024 characters, and is not confidential.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=64
 	// +nullable
@@ -138,6 +138,15 @@ type TalosTopologySpec struct {
 	// +optional
 	// +kubebuilder:validation:MaxItems=64
 	ConfigPatches []v1alpha1.ClusterConfigPatch `json:"configPatches,omitempty"`
+
+	// Addons lists manifests that the provider applies once, in order, as soon as the Kubernetes API responds. Each add-on starts when the
+	// previous one is ready. The provider never updates or deletes a finished add-on. The add-ons of the class of controlPlanes come
+	// first, and an entry with the same name replaces one of those. Default: none.
+	// +optional
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=16
+	Addons []v1alpha1.Addon `json:"addons,omitempty"`
 
 	// Rollout controls when and how fast spec changes are applied to the machines. The provider updates the control plane nodes one at a
 	// time, then one worker, then the remaining workers. The rollout stops at the first machine that fails its health checks.

@@ -1,7 +1,7 @@
 // Package taloscluster reconciles TalosClusters: their PKI, bootstrap, credentials and teardown. It must never change a machine directly;
 // all such calls go through package act.
 //
-// Snapshots, limited credentials and manifests are jobs with their own controllers; see job.go.
+// Snapshots, limited credentials, manifests and add-ons are jobs with their own controllers; see job.go.
 package taloscluster
 
 import (

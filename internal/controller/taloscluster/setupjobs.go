@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/resource"
-	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
@@ -51,6 +50,7 @@ func setupJobs(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies, e exte
 			Complete(
 				run(credentialsJob{kube: kube, uncached: e.uncached, pkiStore: e.pkiStore, clock: o.Clock, record: e.record, poll: o.PollInterval}),
 			),
+		newJob("addons", only(hasAddons), starts).Complete(run(newAddonsJob(e, d.Open))),
 		newJob("manifests", only(mayNeedManifests), predicate.Funcs{UpdateFunc: func(u event.UpdateEvent) bool {
 			return !matches(u.ObjectOld, mayNeedManifests) // The job requeues itself while it has work.
 		}}).
@@ -76,9 +76,6 @@ func only(is func(*v1alpha1.TalosCluster) bool) predicate.Predicate {
 // hasStartedOrStopped reports whether a cluster has got its PKI, or whether its readiness has changed.
 func hasStartedOrStopped(u event.UpdateEvent) bool {
 	hasPKI := func(c *v1alpha1.TalosCluster) bool { return c.Status.AtProvider.ClusterID != "" }
-	isReady := func(c *v1alpha1.TalosCluster) bool {
-		return c.GetCondition(xpv2.TypeReady).Status == corev1.ConditionTrue
-	}
 	return matches(u.ObjectOld, hasPKI) != matches(u.ObjectNew, hasPKI) || matches(u.ObjectOld, isReady) != matches(u.ObjectNew, isReady)
 }
 

@@ -3,6 +3,7 @@ package roster
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"k8s.io/utils/ptr"
@@ -159,4 +160,33 @@ func Network(s topology.TalosTopologySpec, class *v1alpha1.TalosMachineClass, ex
 		return class.Spec.Network
 	}
 	return s.Network
+}
+
+// Addons returns the add-ons of a topology: those of the class of its control plane, and then its own. A running cluster gets no
+// further entry from the class, because it may have that software from elsewhere. class and existing may be nil.
+func Addons(s topology.TalosTopologySpec, class *v1alpha1.TalosMachineClass, existing *v1alpha1.TalosCluster) []v1alpha1.Addon {
+	var all, has []v1alpha1.Addon
+	if existing != nil {
+		has = existing.Spec.ForProvider.Addons
+	}
+	switch {
+	case s.ControlPlanes.From == nil:
+	case class == nil: // The entries of the class must outlast its absence.
+		all = slices.Clone(has)
+	default:
+		isRunning := existing != nil && (existing.Status.AtProvider.BootstrappedBy != "" || len(existing.Status.AtProvider.Versions.Kubernetes) > 0)
+		all = slices.DeleteFunc(slices.Clone(class.Spec.Addons), func(a v1alpha1.Addon) bool { return isRunning && indexOf(has, a) < 0 })
+	}
+	for _, own := range s.Addons {
+		if i := indexOf(all, own); i >= 0 {
+			all[i] = own
+		} else {
+			all = append(all, own)
+		}
+	}
+	return all
+}
+
+func indexOf(all []v1alpha1.Addon, a v1alpha1.Addon) int {
+	return slices.IndexFunc(all, func(o v1alpha1.Addon) bool { return o.Name == a.Name })
 }

@@ -80,6 +80,7 @@ func Cluster(s topology.TalosTopologySpec) v1alpha1.TalosClusterParameters {
 		SkipRestoreOf: s.SkipRestoreOf,
 		Vars:          s.Vars,
 		ConfigPatches: s.ConfigPatches,
+		Addons:        s.Addons,
 		Rollout:       s.Rollout,
 		Credentials:   s.Credentials,
 		Snapshots:     s.Snapshots,

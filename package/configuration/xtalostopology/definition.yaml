@@ -70,6 +70,76 @@ spec:
             description: A TalosTopologySpec defines the desired state of a cluster
               and its machines.
             properties:
+              addons:
+                description: |-
+                  Addons lists manifests that the provider applies once, in order, as soon as the Kubernetes API responds. Each add-on starts when the
+                  previous one is ready. The provider never updates or deletes a finished add-on. The add-ons of the class of controlPlanes come
+                  first, and an entry with the same name replaces one of those. Default: none.
+                items:
+                  description: |-
+                    An Addon is a set of Kubernetes manifests that the provider applies to the cluster once, such as a CNI or a GitOps controller. Set
+                    exactly one of configMapRef and secretRef.
+                  properties:
+                    configMapRef:
+                      description: ConfigMapRef references a ConfigMap whose values
+                        are YAML or JSON manifests, plain or compressed with gzip.
+                      properties:
+                        name:
+                          description: Name is the name of the object. Required.
+                          maxLength: 249
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          type: string
+                        namespace:
+                          description: |-
+                            Namespace is the namespace of the object. In another namespace than that of the cluster, the object must list the namespace of the
+                            cluster in its annotation ichor.maesh.dev/addon-namespaces. Default: the namespace of the cluster.
+                          maxLength: 63
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    name:
+                      description: Name identifies the add-on in the cluster. The
+                        provider treats a new name as a new add-on. Required.
+                      maxLength: 53
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    secretRef:
+                      description: SecretRef references a Secret with the same format.
+                        Messages about the add-on then quote no values.
+                      properties:
+                        name:
+                          description: Name is the name of the object. Required.
+                          maxLength: 249
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          type: string
+                        namespace:
+                          description: |-
+                            Namespace is the namespace of the object. In another namespace than that of the cluster, the object must list the namespace of the
+                            cluster in its annotation ichor.maesh.dev/addon-namespaces. Default: the namespace of the cluster.
+                          maxLength: 63
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - name
+                      type: object
+                    substitute:
+                      description: |-
+                        Substitute replaces ${vars.<name>} with a value from vars, in the strings of the manifests. It also replaces ${cluster.<field>} for
+                        the fields name, namespace, endpoint, host, port, podCIDR, podCIDRs, serviceCIDR, serviceCIDRs and dnsDomain. Default: false.
+                      type: boolean
+                  required:
+                  - name
+                  type: object
+                  x-kubernetes-validations:
+                  - message: exactly one of configMapRef and secretRef must be set
+                    rule: has(self.configMapRef) != has(self.secretRef)
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               certSANs:
                 description: CertSANs lists additional DNS names and IP addresses
                   for the Kubernetes API and Talos API certificates.
@@ -2820,8 +2890,8 @@ spec:
                 additionalProperties:
                   type: string
                 description: |-
-                  Vars defines variables for the patches that set substitute. A name consists of letters, digits and underscores. A value is one line
-                  of at most 1024 characters, and is not confidential.
+                  Vars defines variables for the patches and add-ons that set substitute. A name consists of letters, digits and underscores. A value
+                  is one line of at most 1024 characters, and is not confidential.
                 maxProperties: 64
                 nullable: true
                 type: object

@@ -40,8 +40,8 @@ func MarkReady(mg *v1alpha1.TalosMachine, o survey.Observation, f facts.Cluster)
 	case !live.Ready && f.Bootstrapped == "":
 		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.Booting, "The machine is waiting for the cluster to be bootstrapped")
 	case live.AwaitsNode && lacksNetwork(m):
-		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.WaitingForCNI, "The Node is waiting for a CNI. If the cluster has "+
-			"none, use its kubeconfig to install one. Resumes automatically when the CNI runs on the Node")
+		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, reasons.WaitingForCNI, "The Node is waiting for a CNI, which an add-on can "+
+			"provide. If the cluster has none, use its kubeconfig to install one. Resumes automatically when the CNI runs on the Node")
 	case !live.Ready:
 		SetCondition(mg, xpv2.TypeReady, corev1.ConditionFalse, xpv2.ReasonUnavailable,
 			"Talos reports that the machine is not ready: "+strings.Join(o.Unmet, "; ")+problem)
