@@ -33,6 +33,7 @@ func (c *Call) newDiffCommand() *cobra.Command {
 			"in pull request checks. The command does not read Secrets or print secret values.\n\n" +
 			"Patches in ConfigMaps are read from the files, and from the management cluster unless you use --against. A patch whose\n" +
 			"ConfigMap is not available is listed but not compared.\n\n" +
+			"The sources of add-ons are validated if they are in the files. A change of a source does not affect a finished add-on.\n\n" +
 			"For a topology that uses a TalosMachineClass, the output lists the VMs to create, delete and replace. Classes are read like\n" +
 			"ConfigMaps. If the files contain a class, the output includes every topology in the management cluster that uses it. If a\n" +
 			"topology cannot use its class, the output gives the reason and the exit code is 1. With --against, the VM names are estimates.\n\n" +
@@ -152,7 +153,7 @@ func (c *Call) readAffectedClusters(
 		return nil, err
 	}
 	described := preview.Clusters(files)
-	candidates, err := c.listClusterKeys(ctx, files.ConfigMapNamespaces())
+	candidates, err := c.listClusterKeys(ctx, files.SourceNamespaces())
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +172,7 @@ func (c *Call) readAffectedClusters(
 		if err != nil {
 			return nil, err
 		}
-		if !slices.Contains(described, key) && !files.HasConfigMapFor(key.Namespace, d) {
+		if !slices.Contains(described, key) && !files.HasSourceFor(key.Namespace, d) {
 			continue
 		}
 		if err := c.addClassObjects(ctx, files, key, topologies.Find(key.Namespace, key.Name), &d); err != nil {

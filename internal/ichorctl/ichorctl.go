@@ -127,7 +127,7 @@ func (c *Call) newRootCommand() *cobra.Command {
 	)
 	root.AddCommand(c.newImportCommand(), c.newInitCommand(), c.newSupportCommand(), c.newSnapshotCommand(), c.newExportCommand())
 	root.AddCommand(c.newCredentialCommand(kubeconfig), c.newCredentialCommand(talosconfig))
-	root.AddCommand(c.newVersionCommand())
+	root.AddCommand(c.newAddonCommand(), c.newVersionCommand())
 	addUsageToArgErrors(root)
 	return root
 }

@@ -23,7 +23,7 @@ import (
 )
 
 func (c *Call) newInitCommand() *cobra.Command {
-	opts, machines := scaffold.Options{}, ""
+	opts, machines, addons := scaffold.Options{}, "", &initAddons{}
 	cmd := &cobra.Command{
 		Use:   "init [name]",
 		Short: "Generate a topology from machines in maintenance mode",
@@ -31,16 +31,20 @@ func (c *Call) newInitCommand() *cobra.Command {
 			"The command queries the machine at each address and does not modify it. The first machines become control plane nodes,\n" +
 			"and the others become workers. The install disk is the smallest SSD of at least 10 GiB, or else the smallest such hard disk.\n" +
 			"USB disks are ignored. In a terminal, the command prompts for missing values.\n\n" +
-			"The topology keeps the extensions of the boot image. Machines without a unique UUID are pinned by hardwareAddress.",
+			"The topology keeps the extensions of the boot image. Machines without a unique UUID are pinned by hardwareAddress.\n\n" +
+			"With --cni cilium or --flux, the command downloads that software, and appends it as the sources of add-ons. The output has no keys.",
 		Example: fmt.Sprintf("  %[1]s init prod --machines 192.0.2.11-192.0.2.15 --endpoint https://192.0.2.10:6443 > prod.yaml\n"+
-			"  %[1]s init prod --machines 192.0.2.0/24 --vip 192.0.2.10 > prod.yaml", c.Name),
+			"  %[1]s init prod --machines 192.0.2.0/24 --vip 192.0.2.10 --cni cilium --flux https://git.example.org/fleet.git > prod.yaml", c.Name),
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if opts.VIPLink != "" && opts.VIP == "" {
 				return errors.New("--vip-link requires --vip")
 			}
+			if err := addons.check(cmd, opts.CNI); err != nil {
+				return err
+			}
 			opts.Name = cmp.Or(args...)
-			return c.generateTopology(cmd.Context(), opts, machines)
+			return c.generateTopology(cmd.Context(), opts, machines, addons)
 		},
 	}
 	cmd.Flags().StringVar(&machines, "machines", "", "Machine addresses, ranges or CIDRs, such as 192.0.2.11-192.0.2.13,192.0.2.32/28")
@@ -53,10 +57,11 @@ func (c *Call) newInitCommand() *cobra.Command {
 	cmd.Flags().StringVar(&opts.Talos, "talos", "", "Talos version (default: the newest supported version that the machines run)")
 	cmd.Flags().StringVar(&opts.Kubernetes, "kubernetes", "",
 		"Kubernetes version (default: the newest minor version that the Talos version supports)")
+	addons.addFlags(cmd, &opts.CNI)
 	return cmd
 }
 
-func (c *Call) generateTopology(ctx context.Context, w scaffold.Options, machines string) error {
+func (c *Call) generateTopology(ctx context.Context, w scaffold.Options, machines string, addons *initAddons) error {
 	q := &prompter{in: bufio.NewReaderSize(c.input(ctx), maxInputLine), out: c.Err, disabled: !isInteractive(c.In)}
 	var err error
 	if w.Name, err = q.prompt(w.Name, "Cluster name", "", "as an argument, for example: init prod"); err != nil {
@@ -90,11 +95,15 @@ func (c *Call) generateTopology(ctx context.Context, w scaffold.Options, machine
 		return err
 	}
 	c.warnAboutEndpoint(t, found[:t.Spec.ControlPlanes.Count], w.VIPLink)
+	sources, err := c.addAddons(ctx, addons, w.CNI, t, len(found))
+	if err != nil {
+		return err
+	}
 	data, err := scaffold.Write(t, found)
 	if err != nil {
 		return err
 	}
-	_, err = unfiltered(c.Out).Write(data)
+	_, err = unfiltered(c.Out).Write(append(data, sources...))
 	return err
 }
 

@@ -113,6 +113,7 @@ func (d *ClusterObjects) withClassDefaults(t *topology.TalosTopology, before Clu
 		t.Spec.Endpoint = d.defaultEndpoint(use, before)
 	}
 	t.Spec.Network = roster.Network(t.Spec, d.Classes[g.Class], before.Cluster)
+	t.Spec.Addons = roster.Addons(t.Spec, d.Classes[g.Class], before.Cluster)
 	if t.Spec.Versions == (v1alpha1.ClusterVersions{}) {
 		t.Spec.Versions = d.defaultVersions(g, use, before)
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -14,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/addon"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/validation"
 )
@@ -48,12 +50,32 @@ func (f *Files) addConfigMap(file string, u *unstructured.Unstructured) {
 	f.configMaps[key.Namespace][key.Name] = cm
 }
 
-// ConfigMapNamespaces returns the sorted namespaces of the ConfigMaps in the files.
-func (f *Files) ConfigMapNamespaces() []string { return slices.Sorted(maps.Keys(f.configMaps)) }
+// SourceNamespaces returns the sorted namespaces whose clusters may use a ConfigMap or a Secret in the files. An empty name means all.
+func (f *Files) SourceNamespaces() []string {
+	var all []string
+	add := func(namespace string, annotations map[string]string) {
+		all = append(all, namespace)
+		for _, other := range addon.SharedWith(annotations) {
+			all = append(all, strings.TrimPrefix(other, v1alpha1.AllNamespaces))
+		}
+	}
+	for namespace, configMaps := range f.configMaps {
+		for _, o := range configMaps {
+			add(namespace, o.GetAnnotations())
+		}
+	}
+	for key, o := range f.secrets {
+		if o != nil {
+			add(key.Namespace, o.GetAnnotations())
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
 
-// HasConfigMapFor reports whether the files contain a ConfigMap that a patch of the cluster or its machines refers to.
-func (f *Files) HasConfigMapFor(namespace string, d ClusterObjects) bool {
-	return slices.ContainsFunc(d.configMapRefs(), func(ref v1alpha1.ConfigMapKeySelector) bool {
+// HasSourceFor reports whether the files contain a source of an add-on of the cluster, or a ConfigMap that one of its patches refers to.
+func (f *Files) HasSourceFor(namespace string, d ClusterObjects) bool {
+	return f.hasAddonSourceFor(d.Cluster) || slices.ContainsFunc(d.configMapRefs(), func(ref v1alpha1.ConfigMapKeySelector) bool {
 		return f.configMaps[namespace][ref.Name] != nil || f.configMapErrors[types.NamespacedName{Namespace: namespace, Name: ref.Name}] != nil
 	})
 }

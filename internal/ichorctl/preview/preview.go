@@ -1,5 +1,5 @@
 // Package preview computes how changed manifests would affect each machine before they are applied. Like the admission webhook, it
-// renders configurations with sample secrets. It must never read a Secret or connect to a machine.
+// renders configurations with sample secrets. It must never read the data of a stored Secret, or connect to a machine.
 package preview
 
 import (
@@ -126,6 +126,9 @@ func (f *Files) Compare(ctx context.Context, key types.NamespacedName, before Cl
 		return d, err
 	}
 	d.Warnings = slices.Concat(d.Warnings, removalWarnings(before, after), f.secretWarnings(key.Namespace, after), formWarnings(before, after))
+	if err := f.checkAddons(ctx, &d, before, after); err != nil {
+		return d, err
+	}
 	if d.Path, err = after.Path(ctx, f.intermediateVersions(after.Cluster)); err != nil {
 		return d, err
 	}

@@ -35,6 +35,8 @@ type Options struct {
 	// ControlPlanes is the number of control plane nodes: 1, 3 or 5.
 	ControlPlanes     int
 	Talos, Kubernetes string
+	// CNI selects the pod network. The caller adds the add-on for Cilium.
+	CNI string
 }
 
 // DefaultControlPlanes returns the default number of control plane nodes for a number of machines.
@@ -73,6 +75,7 @@ func Topology(ctx context.Context, w Options, found []Machine) (*topology.TalosT
 	if !slices.ContainsFunc(found, func(m Machine) bool { return !reflect.DeepEqual(m.installer(), found[0].installer()) }) {
 		t.Spec.Installer = found[0].installer()
 	}
+	selectCNI(&t.Spec, w.CNI)
 	machines := buildMachines(found, count, t.Spec.Installer == nil)
 	settings := topology.Settings{Drain: &v1alpha1.MachineDrain{DeleteEmptyDirData: true}}
 	t.Spec.ControlPlanes = topology.ControlPlanes{Count: count, Settings: settings, Machines: machines[:count:count]}

@@ -150,7 +150,7 @@ var layout = map[string]layer{
 			"internal/talos/machineconfig",
 			"apis/phase", "apis/reasons", "apis/v1alpha1", "internal/decide/facts", "internal/decide/guard", "internal/decide/step",
 			"internal/decide/upgrade", "internal/decide/volume", "internal/eviction", "internal/kube/optimistic", "internal/spec",
-			"internal/talos",
+			"internal/talos", "internal/kube/manifest",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -182,7 +182,18 @@ var layout = map[string]layer{
 	},
 	"internal/talos/machineconfig/convert": {imports: []string{"internal/yamlnode"}, never: both(noKubernetes, noGRPC)},
 	"internal/yamlnode":                    {},
-	"internal/decide/versionpath":          {imports: []string{"internal/compat"}},
+	"internal/yamlstream":                  {},
+	"internal/kube/manifest":               {never: noTalosAPI},
+	"internal/addon": {
+		imports: []string{
+			"apis/reasons", "apis/v1alpha1", "internal/kube/manifest", "internal/redact", "internal/talos/machineconfig", "internal/yamlstream",
+		},
+		never: noTalosAPI,
+	},
+	"internal/ichorctl/addonfile": {
+		imports: []string{"apis/v1alpha1", "internal/addon", "internal/ichorctl/yamlfile", "internal/kube/manifest"}, never: noTalosAPI,
+	},
+	"internal/decide/versionpath": {imports: []string{"internal/compat"}},
 	"internal/versions": {
 		imports: []string{"apis/v1alpha1", "internal/compat", "internal/decide/versionpath"}, never: both(noTalosAPI, noReconcile),
 	},
@@ -281,7 +292,7 @@ var layout = map[string]layer{
 	"internal/controller/taloscluster": {
 		imports: []string{
 			"internal/compat", "internal/decide/versionpath", "internal/versions",
-			"internal/controller/clusterstate",
+			"internal/controller/clusterstate", "internal/addon", "internal/quota",
 			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/agefile", "internal/connect", "internal/controller/idle",
 			"internal/controller/wiring", "internal/decide/bootstrap", "internal/decide/checkpoint", "internal/decide/deleteguard",
 			"internal/decide/etcd", "internal/decide/facts", "internal/decide/gate", "internal/decide/guard", "internal/decide/install",
@@ -526,7 +537,7 @@ var layout = map[string]layer{
 	// What people run themselves. It asks machines what they are, and changes nothing on one.
 	"internal/ichorctl": {
 		imports: []string{
-			"internal/decide/versionpath", "internal/ichorctl/rewrite", "internal/versions",
+			"internal/decide/versionpath", "internal/ichorctl/rewrite", "internal/versions", "internal/addon", "internal/ichorctl/addonfile",
 			"internal/state",
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/agefile", "internal/compat", "internal/connect",
 			"internal/decide/facts", "internal/decide/guard", "internal/decide/operation", "internal/decide/removal",
@@ -566,6 +577,7 @@ var layout = map[string]layer{
 	},
 	"internal/ichorctl/preview": {
 		imports: []string{
+			"internal/addon", "internal/yamlstream",
 			"internal/talos/machineconfig/convert", "internal/versions",
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/crd", "internal/decide/identity",
 			"internal/decide/installer", "internal/decide/planner", "internal/decide/volume", "internal/imagefactory",
@@ -666,7 +678,11 @@ func (t *tree) wrongLayout(layout map[string]layer) []problem {
 			for _, i := range syntax.Imports {
 				path := importPath(i)
 				delete(unseen, pkg+" importing "+short(path))
-				if why := l.forbids(path); why != "" {
+				why := l.forbids(path)
+				if within(path, "helm.sh") && !within(pkg, "internal/ichorctl", "internal/test") {
+					why = "the provider holds every CA key, so it must not link Helm"
+				}
+				if why != "" {
 					found = append(found, t.problem(i.Pos(), "%s imports %s: %s", pkg, short(path), why))
 				}
 			}
