@@ -18,7 +18,7 @@ import (
 // e2eTests are the parts of lab e2e that check behavior. The other two measure latency and keep a lab running.
 var e2eTests = []string{
 	string(e2e.Whole), string(e2e.Short), string(e2e.Class), string(e2e.Domains), string(e2e.Platform), string(e2e.Recovery),
-	string(e2e.Volumes),
+	string(e2e.Volumes), string(e2e.Addons),
 	string(e2e.Upgrade), string(e2e.UpgradeClass),
 }
 
@@ -26,7 +26,7 @@ func addE2E(app *kingpin.Application, bin string) command {
 	c := app.Command("e2e", "Install the packages on real Crossplane and test the claim API.")
 	part := c.Flag("part", "Part to run: whole, short (install, claim, one replacement, teardown), times (a claim with 200 machines), "+
 		"class (machines on demand), domains (failure domains, addresses, handover), platform (examples/platform), "+
-		"recovery (replace a failed control plane), upgrade and upgrade-class (from the previous release), "+
+		"addons, recovery (replace a failed control plane), upgrade and upgrade-class (from the previous release), "+
 		"or practice (install, then keep the lab running).").
 		Default(string(e2e.Whole)).Enum(append([]string{string(e2e.Times), string(e2e.Practice)}, e2eTests...)...)
 	skip := c.Flag("skip", "Step of the class part to omit: "+strings.Join(e2e.SkippableSteps(), ", ")+". May be repeated.").

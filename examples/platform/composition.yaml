@@ -1,9 +1,4 @@
-# Composes a TeamCluster: a TalosTopology, an add-on in the new cluster, and a cluster Secret for Argo CD.
-#
-# The Usages at the end set the deletion order. Each resource is deleted after the resources on its left:
-#
-#   argocd-cluster -> argocd-access -> providerconfig -> topology
-#                     node-exporter ->
+# Composes a TeamCluster: a TalosTopology with an add-on from addon.yaml, and a cluster Secret for Argo CD.
 apiVersion: apiextensions.crossplane.io/v1
 kind: Composition
 metadata:
@@ -44,6 +39,11 @@ spec:
                 credentials:
                   - name: argocd
                     kubernetesGroups: [argocd]
+                addons:
+                  - {name: team, configMapRef: {name: team-addon, namespace: crossplane-system}}
+            readinessChecks:
+              - {type: MatchCondition, matchCondition: {type: Ready, status: "True"}}
+              - {type: MatchCondition, matchCondition: {type: AddonsReady, status: "True"}}
             patches:
               - {fromFieldPath: metadata.name, toFieldPath: metadata.name}
               - {fromFieldPath: spec.controlPlanes, toFieldPath: spec.controlPlanes.count}
@@ -56,71 +56,6 @@ spec:
                 fromFieldPath: metadata.annotations[ichor.maesh.dev/allow-delete]
                 toFieldPath: status.allowDelete
               - {type: ToCompositeFieldPath, fromFieldPath: status.endpoint, toFieldPath: status.endpoint}
-
-          # Connects to the new cluster with the administrator kubeconfig. The Objects that use it retry until the cluster is ready.
-          - name: providerconfig
-            base:
-              apiVersion: kubernetes.m.crossplane.io/v1alpha1
-              kind: ProviderConfig
-              spec:
-                credentials:
-                  source: Secret
-                  secretRef: {key: kubeconfig}
-            patches:
-              - {fromFieldPath: metadata.name, toFieldPath: metadata.name}
-              - {fromFieldPath: metadata.namespace, toFieldPath: spec.credentials.secretRef.namespace}
-              - fromFieldPath: metadata.name
-                toFieldPath: spec.credentials.secretRef.name
-                transforms: [{type: string, string: {type: Format, fmt: "%s-connection"}}]
-            readinessChecks: [{type: None}]
-
-          # The add-on. Each further add-on needs an Object and a Usage.
-          - name: node-exporter
-            base:
-              apiVersion: kubernetes.m.crossplane.io/v1alpha1
-              kind: Object
-              metadata:
-                labels: {platform.example.org/part: node-exporter}
-              spec:
-                providerConfigRef: {kind: ProviderConfig}
-                forProvider:
-                  manifest:
-                    apiVersion: apps/v1
-                    kind: DaemonSet
-                    metadata: {name: node-exporter, namespace: kube-system}
-                    spec:
-                      selector:
-                        matchLabels: {app.kubernetes.io/name: node-exporter}
-                      template:
-                        metadata:
-                          labels: {app.kubernetes.io/name: node-exporter}
-                        spec:
-                          tolerations: [{operator: Exists}]
-                          containers:
-                            - name: node-exporter
-                              image: quay.io/prometheus/node-exporter:v1.9.1
-                              ports: [{name: metrics, containerPort: 9100, protocol: TCP}]
-            patches:
-              - {fromFieldPath: metadata.name, toFieldPath: spec.providerConfigRef.name}
-
-          # Gives Argo CD all rights in the namespace default of the new cluster, and no rights elsewhere.
-          - name: argocd-access
-            base:
-              apiVersion: kubernetes.m.crossplane.io/v1alpha1
-              kind: Object
-              metadata:
-                labels: {platform.example.org/part: argocd-access}
-              spec:
-                providerConfigRef: {kind: ProviderConfig}
-                forProvider:
-                  manifest:
-                    apiVersion: rbac.authorization.k8s.io/v1
-                    kind: RoleBinding
-                    metadata: {name: argocd, namespace: default}
-                    roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
-                    subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: argocd}]
-            patches:
-              - {fromFieldPath: metadata.name, toFieldPath: spec.providerConfigRef.name}
 
           # Reads the limited credentials, because this function cannot read a Secret. Renewed credentials reach Argo CD within the poll
           # interval of provider-kubernetes. This Object and the next one contain the key, so protect Objects like Secrets, and do not
@@ -182,85 +117,3 @@ spec:
               - fromFieldPath: metadata.name
                 toFieldPath: metadata.name
                 transforms: [{type: string, string: {type: Format, fmt: "%s-argocd-cluster"}}]
-
-          # Argo CD keeps its rights until the cluster is unregistered. The Object is created later, so the Usage names it.
-          - name: argocd-cluster-uses-access
-            base:
-              apiVersion: protection.crossplane.io/v1beta1
-              kind: Usage
-              spec:
-                replayDeletion: true
-                of:
-                  apiVersion: kubernetes.m.crossplane.io/v1alpha1
-                  kind: Object
-                  resourceSelector: {matchControllerRef: true, matchLabels: {platform.example.org/part: argocd-access}}
-                by:
-                  apiVersion: kubernetes.m.crossplane.io/v1alpha1
-                  kind: Object
-            patches:
-              - fromFieldPath: metadata.name
-                toFieldPath: spec.by.resourceRef.name
-                transforms: [{type: string, string: {type: Format, fmt: "%s-argocd-cluster"}}]
-
-          # An Object cannot be deleted without its ProviderConfig and a running cluster.
-          - name: argocd-access-uses-providerconfig
-            base:
-              apiVersion: protection.crossplane.io/v1beta1
-              kind: Usage
-              spec:
-                replayDeletion: true
-                of:
-                  apiVersion: kubernetes.m.crossplane.io/v1alpha1
-                  kind: ProviderConfig
-                  resourceSelector: {matchControllerRef: true}
-                by:
-                  apiVersion: kubernetes.m.crossplane.io/v1alpha1
-                  kind: Object
-                  resourceSelector: {matchControllerRef: true, matchLabels: {platform.example.org/part: argocd-access}}
-
-          - name: node-exporter-uses-providerconfig
-            base:
-              apiVersion: protection.crossplane.io/v1beta1
-              kind: Usage
-              spec:
-                replayDeletion: true
-                of:
-                  apiVersion: kubernetes.m.crossplane.io/v1alpha1
-                  kind: ProviderConfig
-                  resourceSelector: {matchControllerRef: true}
-                by:
-                  apiVersion: kubernetes.m.crossplane.io/v1alpha1
-                  kind: Object
-                  resourceSelector: {matchControllerRef: true, matchLabels: {platform.example.org/part: node-exporter}}
-
-          - name: providerconfig-uses-topology
-            base:
-              apiVersion: protection.crossplane.io/v1beta1
-              kind: Usage
-              spec:
-                replayDeletion: true
-                of:
-                  apiVersion: topology.ichor.maesh.dev/v1alpha1
-                  kind: TalosTopology
-                  resourceSelector: {matchControllerRef: true}
-                by:
-                  apiVersion: kubernetes.m.crossplane.io/v1alpha1
-                  kind: ProviderConfig
-                  resourceSelector: {matchControllerRef: true}
-
-          # This duplicate is required. When Crossplane deletes one of two Usages, such as the deletion guard of the topology, it can
-          # suspend the other one until its next poll.
-          - name: providerconfig-uses-topology-again
-            base:
-              apiVersion: protection.crossplane.io/v1beta1
-              kind: Usage
-              spec:
-                replayDeletion: true
-                of:
-                  apiVersion: topology.ichor.maesh.dev/v1alpha1
-                  kind: TalosTopology
-                  resourceSelector: {matchControllerRef: true}
-                by:
-                  apiVersion: kubernetes.m.crossplane.io/v1alpha1
-                  kind: ProviderConfig
-                  resourceSelector: {matchControllerRef: true}

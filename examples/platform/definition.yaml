@@ -52,7 +52,7 @@ spec:
                   type: string
 ---
 # The deletion protection of the TalosTopology does not cover its parent. Without this policy, deleting a TeamCluster would remove the
-# add-on and the Argo CD registration, and leave a running cluster without an owner.
+# Argo CD registration, and leave a running cluster without an owner.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

@@ -13,7 +13,10 @@ spec:
     talos: v1.13.9
     kubernetes: v1.35.4
   network:
-    cni: none # The Nodes are NotReady until you install a CNI, such as Cilium.
+    cni: none
+  # The Nodes are NotReady until you create this source, for example from the Cilium chart. See docs/addons.md.
+  addons:
+    - {name: cni, configMapRef: {name: cni}}
   installer:
     extensions: [iscsi-tools, util-linux-tools]
   vars:

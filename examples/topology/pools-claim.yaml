@@ -16,6 +16,11 @@ spec:
     serviceCIDRs:
       - 10.96.0.0/12
     cni: none
+  # Create this source with ichorctl addon. See docs/addons.md.
+  addons:
+    - name: cni
+      configMapRef:
+        name: cni
   # Changes start on Friday nights: one control plane at a time, then one worker, then up to half of the workers at once.
   rollout:
     maxUnavailable: 50%

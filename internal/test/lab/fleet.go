@@ -113,9 +113,12 @@ func (f *Fleet) SetSchematic(ctx context.Context, id, definition string) error {
 	return f.call(ctx, http.MethodPost, "/schematics/"+id, url.Values{"definition": {definition}}, nil)
 }
 
-// InstallCNI simulates the installation of a CNI in every cluster. The Nodes of a cluster with `cni: none` are NotReady until then.
-func (f *Fleet) InstallCNI(ctx context.Context) error {
-	return f.call(ctx, http.MethodPost, "/cni", nil, nil)
+// CNI returns the manifest of a DaemonSet that makes the simulated Nodes of a cluster with `cni: none` Ready.
+func CNI(image, env string) string {
+	return fmt.Sprintf(`{apiVersion: apps/v1, kind: DaemonSet, metadata: {name: network, namespace: kube-system}, spec: {
+  selector: {matchLabels: {app: network}}, template: {metadata: {labels: {app: network}}, spec: {hostNetwork: true,
+    tolerations: [{operator: Exists}], containers: [{name: agent, image: %q, env: [%s]}],
+    volumes: [{name: cni, hostPath: {path: /etc/cni/net.d}}]}}}}`, image, env)
 }
 
 // At returns the machine that has the given address.

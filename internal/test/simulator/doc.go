@@ -56,7 +56,8 @@
 //	                audit policy has no effect until a reboot, after which there are no static pods.
 //	etcd            cluster.etcd.extraArgs has an unknown or reserved flag: there is no effect until the next boot, in which etcd
 //	                does not start.
-//	the CNI         without Flannel, every Node is NotReady and Talos is not ready until Fleet.InstallCNI is called.
+//	the CNI         without Flannel, every Node is NotReady and Talos is not ready until Fleet.InstallCNI is called, or
+//	                until the Node runs a pod in the host network that mounts /etc/cni/net.d.
 //	the Node        a worker has machine.nodeTaints, or a label in machine.nodeLabels that NodeRestriction rejects (such as
 //	                node-role.kubernetes.io/worker). Talos uses one call, so no labels, taints or nodeAnnotations are applied. Taints in
 //	                the kubelet's registerWithTaints apply only when the kubelet creates the Node.

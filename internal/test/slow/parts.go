@@ -59,7 +59,7 @@ func Parts() []Part {
 		kill("kubernetes-ca", "kubernetes-ca"),
 		kill("lifecycle", "bringup", "teardown", "reset", "reinstall"),
 		e2e("short"), e2e("recovery"), e2e("whole"), e2e("class"), e2e("domains"), e2e("volumes"), e2e("platform"),
-		e2e("upgrade"), e2e("upgrade-class"),
+		e2e("addons"), e2e("upgrade"), e2e("upgrade-class"),
 		lab("demo", "TestDemo"), long(withRelease(lab("self-managed", "TestSelfManaged"))),
 		lab("soak", "TestSoak"), long(withRelease(lab("soak-topology", "TestTopologySoak"))),
 		{Name: "talosctl", Packages: []string{"./internal/test/simulator"}, Tests: []string{"TestTalosctl"}, Paths: environment},
@@ -68,7 +68,7 @@ func Parts() []Part {
 		long(talos("install")), talos("reboot"), long(talos("rotate-ca")), talos("restore"), talos("removal"), long(talos("patch-upgrades")),
 		long(talos("talos-upgrade")), talos("import"), long(withRecipes(talos("encryption"))), long(talos("contract")),
 		long(talos("getting-started")), long(talos("rolling-reboot")), withRecipes(long(talos("restore-survivor"))),
-		withRecipes(long(talos("replace-failed"))), long(withRelease(talos("self-managed"))),
+		withRecipes(long(talos("replace-failed"))), long(withRelease(talos("self-managed"))), talos("addons"),
 	}
 }
 

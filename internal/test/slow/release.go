@@ -15,7 +15,7 @@ const UntaggedRelease = "90582b77"
 var ReleaseSet = []string{
 	"model-removal", "model-workflows", "faults", "kill-removal", "kill-restore", "e2e-short", "e2e-class", "e2e-upgrade",
 	"talos-install", "talos-reboot", "talos-rotate-ca", "talos-restore", "talos-talos-upgrade", "talos-restore-survivor",
-	"talos-removal", "talos-getting-started", "talos-self-managed",
+	"talos-removal", "talos-getting-started", "talos-self-managed", "e2e-addons", "talos-addons",
 }
 
 // PreviousRelease returns the latest version tag before HEAD, or untagged if there is none. A pre-release does not count.

@@ -125,9 +125,10 @@ func (p *miniPCs) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	p.printf("        installing a CNI\n")
-	if err := p.lab.Fleet.InstallCNI(ctx); err != nil {
-		return err
+	p.printf("        creating the source of the CNI add-on\n")
+	source := &corev1.ConfigMap{Namespace: miniName, Name: "cni", Data: map[string]string{"cni.yaml": lab.CNI("network:1", "")}}
+	if err := p.kube.Create(ctx, source); err != nil {
+		return fmt.Errorf("cannot create the source of the add-on: %w", err)
 	}
 	return p.awaitHealthy(ctx)
 }

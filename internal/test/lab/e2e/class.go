@@ -274,6 +274,14 @@ func (c *classRun) checkFleet(ctx context.Context) error {
 }
 
 func (c *classRun) create(ctx context.Context, kind, name string, controlPlanes, workers int) error {
+	if err := c.connect(ctx, kind, name, controlPlanes, workers); err != nil {
+		return err
+	}
+	return c.awaitSize(ctx)
+}
+
+// connect applies a new topology, and returns when the cluster has its keys.
+func (c *classRun) connect(ctx context.Context, kind, name string, controlPlanes, workers int) error {
 	c.kind, c.name, c.controlPlanes, c.workers, c.repairAfter = kind, name, 0, 0, 0
 	if err := c.resize(ctx, controlPlanes, workers); err != nil {
 		return err
@@ -286,7 +294,7 @@ func (c *classRun) create(ctx context.Context, kind, name string, controlPlanes,
 		return err
 	}
 	c.recorder.follow(name, c.admin)
-	return errors.Join(c.secrets.LearnAll(ctx, c.kube, namespace), c.awaitSize(ctx))
+	return c.secrets.LearnAll(ctx, c.kube, namespace)
 }
 
 func (c *classRun) createClaim(ctx context.Context) error {

@@ -72,7 +72,11 @@ func (c *classRun) cancelRemoval(ctx context.Context) error {
 const importedSecret = "handed-over"
 
 // handOver follows the manual. The same API server stands for the new management cluster, after all objects of the old one are gone.
-func (c *classRun) handOver(ctx context.Context) error {
+func (c *classRun) handOver(settle func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error { return c.orphanAndImport(ctx, settle) }
+}
+
+func (c *classRun) orphanAndImport(ctx context.Context, settle func(context.Context) error) error {
 	from, err := c.lab.Fleet.LastCall(ctx)
 	objects, unlisted := c.quietKubectl(ctx, "get", "talosclusters,talosmachines", "-o=name")
 	pki, deleted := &corev1.Secret{}, c.monitor.Checked()
@@ -110,7 +114,7 @@ func (c *classRun) handOver(ctx context.Context) error {
 			return c.kubectlAll(ctx, "wait virtualmachines,loadbalancers --all --for=condition=Ready")
 		},
 		func() error { return c.resize(ctx, c.controlPlanes, c.workers) },
-		func() error { return c.awaitSpread(ctx) },
+		func() error { return settle(ctx) },
 	)
 	if err == nil && c.monitor.Checked() != deleted {
 		return errors.New("a VM was destroyed")

@@ -51,7 +51,7 @@ const (
 
 // UsesVMs reports whether the machines of a part come from a class.
 func (p Part) UsesVMs() bool {
-	return p == Class || p == Platform || p == Domains || p == Volumes || p == UpgradeClass || p == Edits
+	return p == Class || p == Platform || p == Domains || p == Volumes || p == UpgradeClass || p == Edits || p == Addons
 }
 
 // Machines returns the number of unconfigured machines that a part needs: the examples plus spares.
@@ -129,6 +129,8 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 		err = e.runEdits(ctx, o.Seeds)
 	case Volumes:
 		err = e.runVolumes(ctx)
+	case Addons:
+		err = e.runAddons(ctx)
 	case Domains:
 		err = e.runDomains(ctx)
 	case Platform:

@@ -33,7 +33,6 @@ const (
 	teamCluster   = "shop"
 	addOn         = "node-exporter"
 	argoNamespace = "argocd"
-	argoSecret    = "cluster-" + teamCluster + "." + namespace
 )
 
 // podEnvironment passes the address of its pod to a third-party package.
@@ -65,9 +64,9 @@ func (e *E2E) runPlatform(ctx context.Context) error {
 		{Name: "a team's TeamCluster creates a cluster with the add-on", Run: p.create},
 		{Name: "the credentials in the Argo CD Secret work, and only in one namespace", Run: p.checkArgoCD},
 		{Name: "deleting the TeamCluster is refused until the topology has the annotation", Run: p.checkDeleteRefused},
-		{Name: "deletion removes the registration and the add-on before the cluster, and no objects remain", Run: p.deleteWith("background")},
+		{Name: "deletion removes the registration and the cluster, and no objects remain", Run: p.deleteWith("background")},
 		{Name: "the TeamCluster is created again", Run: p.create},
-		{Name: "foreground deletion keeps the same order", Run: p.deleteWith("foreground")},
+		{Name: "foreground deletion has the same result", Run: p.deleteWith("foreground")},
 	}, e.out)
 }
 
@@ -154,7 +153,7 @@ func (p *platformRun) installAPI(ctx context.Context) error {
 		return err
 	}
 	return p.kubectlAll(ctx,
-		"apply -f examples/platform/definition.yaml -f examples/platform/composition.yaml",
+		"apply -f examples/platform/definition.yaml -f examples/platform/composition.yaml -f examples/platform/addon.yaml",
 		"wait --for=condition=Established xrd/teamclusters.platform.example.org",
 		"create namespace "+argoNamespace,
 		"create rolebinding team --clusterrole=teamcluster-user --user="+tenant+" --namespace="+namespace,
@@ -262,14 +261,9 @@ func (p *platformRun) checkDeleteRefused(ctx context.Context) error {
 // deleteWith returns a check that deletes the TeamCluster with the commands in its example, and a cascade option.
 func (p *platformRun) deleteWith(cascade string) func(context.Context) error {
 	return func(ctx context.Context) error {
-		deletions, err := watchDeletions(ctx, p.lab.Config())
-		if err != nil {
-			return err
-		}
-		defer deletions.stop()
 		p.monitor.ExpectTeardown()
 		target := " teamcluster " + teamCluster + " --as=" + tenant
-		err = p.kubectlAll(ctx,
+		err := p.kubectlAll(ctx,
 			"annotate"+target+" "+v1alpha1.AnnotationAllowDelete+"=true",
 			"wait"+target+" --for=jsonpath={.status.allowDelete}=true --timeout=5m",
 			"delete"+target+" --wait=false --cascade="+cascade,
@@ -277,24 +271,13 @@ func (p *platformRun) deleteWith(cascade string) func(context.Context) error {
 		if err != nil {
 			return err
 		}
-		// The workload cluster can report this only while it still runs.
-		err = p.await(ctx, "the add-on is deleted from the workload cluster", func(ctx context.Context) error {
-			if err := p.getAddOn(ctx); !kerrors.IsNotFound(err) {
-				return errors.Join(errors.New("the add-on is not known to be deleted"), err)
-			}
-			return nil
-		})
-		if err == nil {
-			err = p.await(ctx, "no machines and no objects remain", p.checkNothingRemains)
-		}
-		deletions.print(p.out)
-		return errors.Join(err, deletions.checkOrder(), p.monitor.Err(), p.vms.Err())
+		return errors.Join(p.await(ctx, "no machines and no objects remain", p.checkNothingRemains), p.monitor.Err(), p.vms.Err())
 	}
 }
 
 func (p *platformRun) checkNothingRemains(ctx context.Context) error {
 	left, err := p.quietKubectl(ctx, "get", "-o=name", "teamclusters,virtualmachines,loadbalancers,usages.protection.crossplane.io,"+
-		"objects.kubernetes.m.crossplane.io,providerconfigs.kubernetes.m.crossplane.io")
+		"objects.kubernetes.m.crossplane.io")
 	if err != nil || left != "" {
 		return errors.Join(fmt.Errorf("objects remain: %s", left), err)
 	}

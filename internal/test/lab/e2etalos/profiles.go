@@ -15,11 +15,15 @@ type profile struct {
 	cni     string
 	// isolationPatch disables discovery and the kubelet's use of iptables, in the configuration form of the release.
 	isolationPatch string
+	// hasPods enables kube-proxy and the scheduler.
+	hasPods bool
 }
 
 var (
 	// withPods has Flannel, kube-proxy and the scheduler.
-	withPods = profile{release: contract.Current, cni: "flannel", isolationPatch: isolationDocuments}
+	withPods = profile{release: contract.Current, cni: "flannel", isolationPatch: isolationDocuments, hasPods: true}
+	// withOwnCNI is withPods without Flannel.
+	withOwnCNI = profile{release: contract.Current, cni: "none", isolationPatch: isolationDocuments, hasPods: true}
 	// withoutPods has none of them, which saves CPU time. Only pods in the host network can run.
 	withoutPods = profile{release: contract.Current, cni: "none", isolationPatch: isolationDocuments}
 	// previousMinor is withoutPods for the previous Talos version.
@@ -28,7 +32,7 @@ var (
 
 func (p profile) patches() []v1alpha1.ClusterConfigPatch {
 	all, controlPlane := unusedCNIPatch, p.release.MinimalControlPlanePatch
-	if p == withPods {
+	if p.hasPods {
 		all, controlPlane = localVolumePatch, "{apiVersion: v1alpha1, kind: KubeCoreDNSConfig, enabled: false}"
 	}
 	return []v1alpha1.ClusterConfigPatch{

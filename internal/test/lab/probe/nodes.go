@@ -14,14 +14,15 @@ import (
 
 // Workload reaches a cluster as its users do: with the kubeconfig of a connection Secret.
 func Workload(ctx context.Context, kube client.Client, secret client.ObjectKey) (kubernetes.Interface, error) {
-	cfg, err := workloadConfig(ctx, kube, secret)
+	cfg, err := WorkloadConfig(ctx, kube, secret)
 	if err != nil {
 		return nil, err
 	}
 	return kubernetes.NewForConfig(cfg)
 }
 
-func workloadConfig(ctx context.Context, kube client.Client, secret client.ObjectKey) (*rest.Config, error) {
+// WorkloadConfig returns the kubeconfig of a connection Secret.
+func WorkloadConfig(ctx context.Context, kube client.Client, secret client.ObjectKey) (*rest.Config, error) {
 	s := &corev1.Secret{}
 	if err := kube.Get(ctx, secret, s); err != nil {
 		return nil, fmt.Errorf("cannot get the connection Secret: %w", err)

@@ -64,7 +64,7 @@ func WatchRollout(ctx context.Context, kube client.Client, f *lab.Fleet, secret 
 	if err := kube.List(ctx, declared, client.InNamespace(secret.Namespace)); err != nil {
 		return nil, err
 	}
-	config, err := workloadConfig(ctx, kube, secret)
+	config, err := WorkloadConfig(ctx, kube, secret)
 	if err != nil {
 		return nil, err
 	}

@@ -32,6 +32,7 @@ type kubelet struct {
 
 // attend does one heartbeat's work of a kubelet: its Node, its lease, its static pods.
 func (s *session) attend(ctx context.Context, k kubelet) error {
+	k.node.NoCNI = s.lacksCNI(k.node)
 	node, err := s.nodes.Get(k.node.Name)
 	if err == nil && !k.registered { // The cache may still have a Node that was deleted, and the kubelet would never register.
 		node, err = s.c.client.CoreV1().Nodes().Get(ctx, k.node.Name, metav1.GetOptions{})

@@ -44,7 +44,7 @@ type Node struct {
 	// Leaving says that the machine shuts down, upgrades or is reset, so that Talos has it cordoned.
 	Leaving bool
 
-	// NoCNI is true while no CNI is installed. The kubelet then reports the Node as NotReady.
+	// NoCNI is true if Talos deploys no CNI. The kubelet then reports the Node as NotReady, until one of its pods installs a CNI.
 	NoCNI bool
 
 	// CutOff says that the machine reaches nobody: its kubelet runs on and can tell the API server nothing.

@@ -41,7 +41,9 @@ func keyOf(pod *corev1.Pod) podKey {
 // enqueue has the pod looked at. What the informer knows only the name of is gone, and nothing is left to do for it.
 func (s *session) enqueue(object any) {
 	if pod, ok := object.(*corev1.Pod); ok && pod.Spec.NodeName != "" {
-		s.queue.Add(keyOf(pod))
+		if s.queue.Add(keyOf(pod)); installsCNI(pod) {
+			signal(s.beat)
+		}
 	}
 }
 
