@@ -82,7 +82,7 @@ func manifestsDiffer(ctx context.Context, carried []talos.Manifest, k kubernetes
 
 // same reports whether to apply an object would change nothing that counts.
 func (w *manifestApplier) same(ctx context.Context, o *unstructured.Unstructured) (bool, error) {
-	at, err := w.clientFor(o)
+	at, err := w.objects.For(o)
 	if errors.Is(err, manifest.ErrNoKind) {
 		return false, nil
 	}
@@ -346,7 +346,7 @@ func (r *realAPI) refusals(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				at, err := w.clientFor(o[0])
+				at, err := w.objects.For(o[0])
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -154,7 +154,8 @@ func waitsForPods(c cluster) {
 
 	c.schedule("network", 1, 0)
 	pods := c.kube.CoreV1().Pods(metav1.NamespaceDefault)
-	c.must(c.kube.CoreV1().ServiceAccounts(metav1.NamespaceDefault).Create(c.Context(), &corev1.ServiceAccount{Name: "net"}, metav1.CreateOptions{}))
+	accounts := c.kube.CoreV1().ServiceAccounts(metav1.NamespaceDefault)
+	c.must(accounts.Create(c.Context(), &corev1.ServiceAccount{Name: "net"}, metav1.CreateOptions{}))
 	pod, err := pods.Create(c.Context(), &corev1.Pod{Name: "network-1", Labels: map[string]string{"app": "network"}, Spec: corev1.PodSpec{
 		ServiceAccountName: "net", Containers: []corev1.Container{{Name: "c", Image: "agent"}},
 	}}, metav1.CreateOptions{})

@@ -88,7 +88,8 @@ func (c *Call) generateAddon(ctx context.Context, s *addonfile.Source, chart add
 	if err != nil {
 		return fmt.Errorf("cannot encode the entry: %w", err)
 	}
-	s.Comment = []string{"Add this entry to addons in the topology:", "  - " + strings.NewReplacer(`":`, `": `, `,"`, `, "`).Replace(string(entry))}
+	spaced := strings.NewReplacer(`":`, `": `, `,"`, `, "`).Replace(string(entry))
+	s.Comment = []string{"Add this entry to addons in the topology:", "  - " + spaced}
 	data, err := s.Write()
 	if err != nil {
 		return err

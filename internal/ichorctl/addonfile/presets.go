@@ -96,7 +96,8 @@ func Flux(c Cluster, r Repository, controllers addon.Manifests) ([]v1alpha1.Addo
 	if !slices.ContainsFunc(controllers.Objects, func(o addon.Object) bool { return o.Name == "gitrepositories.source.toolkit.fluxcd.io" }) {
 		return nil, nil, errors.New("the manifests of Flux do not define the kind GitRepository. Use the output of flux install --export")
 	}
-	entries, git := []v1alpha1.Addon{install.Entry()}, map[string]any{"url": r.URL, "interval": "1m", "ref": map[string]any{"branch": r.Branch}}
+	entries := []v1alpha1.Addon{install.Entry()}
+	git := map[string]any{"url": r.URL, "interval": "1m", "ref": map[string]any{"branch": r.Branch}}
 	if r.IsPrivate || strings.HasPrefix(r.URL, "ssh:") {
 		credentials := c.source("flux-credentials")
 		credentials.Manifests.IsConfidential, git["secretRef"] = true, map[string]any{"name": fluxNamespace}

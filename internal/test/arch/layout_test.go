@@ -538,6 +538,7 @@ var layout = map[string]layer{
 	"internal/ichorctl": {
 		imports: []string{
 			"internal/decide/versionpath", "internal/ichorctl/rewrite", "internal/versions", "internal/addon", "internal/ichorctl/addonfile",
+			"internal/redact",
 			"internal/state",
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/agefile", "internal/compat", "internal/connect",
 			"internal/decide/facts", "internal/decide/guard", "internal/decide/operation", "internal/decide/removal",

@@ -166,15 +166,16 @@ func Network(s topology.TalosTopologySpec, class *v1alpha1.TalosMachineClass, ex
 // further entry from the class, because it may have that software from elsewhere. class and existing may be nil.
 func Addons(s topology.TalosTopologySpec, class *v1alpha1.TalosMachineClass, existing *v1alpha1.TalosCluster) []v1alpha1.Addon {
 	var all, has []v1alpha1.Addon
+	isRunning := false
 	if existing != nil {
-		has = existing.Spec.ForProvider.Addons
+		at := &existing.Status.AtProvider // An imported cluster has only versions.
+		has, isRunning = existing.Spec.ForProvider.Addons, at.BootstrappedBy != "" || len(at.Versions.Kubernetes) > 0
 	}
 	switch {
 	case s.ControlPlanes.From == nil:
 	case class == nil: // The entries of the class must outlast its absence.
 		all = slices.Clone(has)
 	default:
-		isRunning := existing != nil && (existing.Status.AtProvider.BootstrappedBy != "" || len(existing.Status.AtProvider.Versions.Kubernetes) > 0)
 		all = slices.DeleteFunc(slices.Clone(class.Spec.Addons), func(a v1alpha1.Addon) bool { return isRunning && indexOf(has, a) < 0 })
 	}
 	for _, own := range s.Addons {

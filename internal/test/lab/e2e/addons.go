@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
@@ -102,22 +104,28 @@ func (a addonsRun) useStore(store *s3.Service) func(context.Context) error {
 }
 
 // getFirst makes one attempt. The client would otherwise wait for a second after a closed connection, and miss the first response.
-func (a addonsRun) getFirst(ctx context.Context) (*corev1.ConfigMap, error) {
+func getFirst(ctx context.Context, from kubernetes.Interface) (*corev1.ConfigMap, error) {
 	first := &corev1.ConfigMap{}
-	request := a.admin.CoreV1().RESTClient().Get().Namespace(metav1.NamespaceSystem).Resource("configmaps").Name("first")
+	request := from.CoreV1().RESTClient().Get().Namespace(metav1.NamespaceSystem).Resource("configmaps").Name("first")
 	return first, request.MaxRetries(0).Do(ctx).Into(first)
 }
 
-// createClaim polls the API server directly. The provider reaches it through the load balancer.
+// createClaim polls through the load balancer, like the provider. The address of the monitor responds later.
 func (a addonsRun) createClaim(ctx context.Context) error {
-	if err := a.connect(ctx, topology.KindClaim, classClaim, 1, 3); err != nil {
+	c := &v1alpha1.TalosCluster{}
+	if err := errors.Join(a.connect(ctx, topology.KindClaim, classClaim, 1, 3), a.object(ctx, a.name, c)); err != nil {
+		return err
+	}
+	endpoint, err := netip.ParseAddrPort(strings.TrimPrefix(c.Spec.ForProvider.Endpoint, "https://"))
+	admin, connectErr := (&vm.Monitor{Kube: a.kube, API: endpoint}).Connect(ctx, namespace)
+	if err := errors.Join(err, connectErr); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	var responded time.Time
 	for {
-		first, err := a.getFirst(ctx)
+		first, err := getFirst(ctx, admin)
 		if responded.IsZero() && (err == nil || kerrors.IsNotFound(err)) {
 			responded = time.Now()
 		}
@@ -211,7 +219,7 @@ func (a addonsRun) checkNothingRepeated(ctx context.Context) error {
 	if err := sequence(ctx, a.reports(reasons.AddonsFinished), a.hasState(v1alpha1.StateHealthy)); err != nil {
 		return err
 	}
-	if _, err := a.getFirst(ctx); !kerrors.IsNotFound(err) {
+	if _, err := getFirst(ctx, a.admin); !kerrors.IsNotFound(err) {
 		return errors.Join(err, errors.New("the first add-on may have been applied again"))
 	}
 	return nil
@@ -230,8 +238,8 @@ func (a addonsRun) correctMistakes(ctx context.Context) error {
 	app := func(fields, policy string) func(context.Context) error {
 		return func(ctx context.Context) error {
 			return a.writeSource(ctx, fmt.Sprintf(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: app}, spec: {
-  selector: {matchLabels: {app: app}}, template: {metadata: {labels: {app: app}},
-    spec: {%s containers: [{name: app, image: app, imagePullPolicy: %s, args: [%s]}]}}}}`, fields, policy, addonPassword), "app -f - --secret")
+  selector: {matchLabels: {app: app}}, template: {metadata: {labels: {app: app}}, spec: {%s
+    containers: [{name: app, image: app, imagePullPolicy: %s, args: [%s]}]}}}}`, fields, policy, addonPassword), "app -f - --secret")
 		}
 	}
 	return sequence(ctx,

@@ -109,6 +109,10 @@ metadata:
     uid: c7ec78ba-b30e-589f-90c4-63a25bde8e8b
 spec:
   forProvider:
+    addons:
+    - configMapRef:
+        name: cni
+      name: cni
     controlPlane:
       count: 3
     endpoint: https://192.0.2.50:6443

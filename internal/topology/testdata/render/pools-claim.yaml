@@ -173,6 +173,10 @@ metadata:
     uid: aaf688e6-da6b-55e9-b4b3-dfaf52994416
 spec:
   forProvider:
+    addons:
+    - configMapRef:
+        name: cni
+      name: cni
     controlPlane:
       count: 3
     endpoint: https://192.0.2.10:6443

@@ -124,6 +124,10 @@ metadata:
     uid: 61e64921-415e-5cd2-acee-7825ae8e5d8b
 spec:
   forProvider:
+    addons:
+    - configMapRef:
+        name: cni
+      name: cni
     controlPlane:
       count: 3
     endpoint: https://192.0.2.10:6443

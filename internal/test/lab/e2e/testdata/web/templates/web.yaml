@@ -2,9 +2,9 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: {name: {{ .Release.Name }}}
 spec:
-  selector: {matchLabels: {app: web}}
+  selector: {matchLabels: {app: shop}}
   template:
-    metadata: {labels: {app: web}}
+    metadata: {labels: {app: shop}}
     spec:
       containers:
         - name: web
