@@ -54,7 +54,7 @@ func (c Cluster) findings(now time.Time) []Finding {
 		}
 	}
 	slices.SortFunc(others, func(a, b Finding) int { return cmp.Compare(a.Object, b.Object) })
-	own, isDownAsPlanned := c.ownFindings(planes)
+	own, isDownAsPlanned := c.ownFindings(planes, now)
 	own = slices.DeleteFunc(own, func(f Finding) bool { // The machine has the details.
 		return f.IsChange && slices.ContainsFunc(others, func(o Finding) bool { return o.Class >= reasons.Blocked && o.IsChange })
 	})
@@ -67,7 +67,7 @@ func (c Cluster) findings(now time.Time) []Finding {
 }
 
 // ownFindings returns the findings of the TalosCluster, and whether requested work has stopped its API.
-func (c Cluster) ownFindings(planes controlPlanes) (all []Finding, isDownAsPlanned bool) {
+func (c Cluster) ownFindings(planes controlPlanes, now time.Time) (all []Finding, isDownAsPlanned bool) {
 	r := newReporter(v1alpha1.TalosClusterKind, c.GetName(), &c.Status.ConditionedStatus)
 	stale, synced := r.unreconciled(c.GetGeneration()), r.unlessTrue(xpv2.TypeSynced)
 	switch removal := r.of(v1alpha1.TypeRemoval); {
@@ -93,7 +93,7 @@ func (c Cluster) ownFindings(planes controlPlanes) (all []Finding, isDownAsPlann
 	all = []Finding{
 		stale, etcd, ready, synced, rollout, r.unless(v1alpha1.TypeTransitioning, corev1.ConditionFalse),
 		r.unlessTrue(v1alpha1.TypeManifestsApplied), r.unlessTrue(v1alpha1.TypeCredentialsPublished), r.unlessTrue(v1alpha1.TypeAccessGranted),
-		c.addonFinding(r),
+		c.addonFinding(r, now),
 	}
 	if backup := r.of(v1alpha1.TypeBackedUp); backup.Class == reasons.Failed { // Backups are optional, but must not stop.
 		all = append(all, backup)
@@ -102,13 +102,18 @@ func (c Cluster) ownFindings(planes controlPlanes) (all []Finding, isDownAsPlann
 }
 
 // addonFinding returns the finding about the add-ons. Their controller reports a new entry later than Synced does.
-func (c Cluster) addonFinding(r reporter) Finding {
+func (c Cluster) addonFinding(r reporter, now time.Time) Finding {
 	name, f := c.UnfinishedAddon(), r.of(v1alpha1.TypeAddonsReady)
 	if name == "" {
 		return Finding{}
 	}
 	if f.IsSettled() {
 		f.Reason, f.Class, f.Message = reasons.AddonPending, reasons.Queued, "The add-on "+name+" has not started yet"
+	}
+	if f.Class == reasons.Advancing && slices.ContainsFunc(c.Status.AtProvider.Addons, func(o v1alpha1.AddonObservation) bool {
+		return o.Since != nil && now.Sub(o.Since.Time) >= delayedPatience
+	}) {
+		f.Class = reasons.Waiting // Unlike an activity, a wait shows the object and its cause.
 	}
 	f.Activity = "Installing the add-on " + name
 	return f

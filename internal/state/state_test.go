@@ -46,6 +46,7 @@ func (c *Cluster) set(m *v1alpha1.TalosMachine, status *xpv2.ConditionedStatus, 
 		m.Spec.ForProvider.OutOfService = true
 	case "addon":
 		c.Spec.ForProvider.Addons = []v1alpha1.Addon{{Name: value}}
+		c.Status.AtProvider.Addons = []v1alpha1.AddonObservation{{Name: value, Since: &metav1.Time{Time: start}}}
 	case "node":
 		m.Status.AtProvider.Addresses = []string{"192.0.2.1"}
 	case "waitsFor":
@@ -108,15 +109,18 @@ func TestSummarize(t *testing.T) {
 		"ReadyWithoutNode": {"cp-1 Ready+=Available; w-1 Ready=WaitingForCNI", "Waiting, WaitingForCNI", 0, ""},
 		"BrokenCNI":        {"w-1 node Ready+=Available; w-2 Ready=WaitingForCNI", "Waiting, Unavailable", startPatience, "Degraded, Unavailable"},
 		"NewAddon":         {"prod addon=cni AddonsReady+=AddonsFinished", "Changing", 0, ""},
-		"AddonStarts":      {"prod addon=cni AddonsReady=AddonInstalling; w-1 Ready=WaitingForCNI", "Changing Installing the add-on cni", 0, ""},
-		"AddonFails":       {"prod addon=cni AddonsReady=AddonRefused; w-1 Ready=WaitingForCNI", "Blocked, AddonRefused", 0, ""},
-		"NotDrainedYet":    {"w-1 out Synced=ReconcileError", "Waiting, ReconcileError", 0, ""},
-		"Window":           {"w-1 ConfigApplied=OutsideWindow; w-2 ConfigApplied=WaitingForTurn", "Waiting, OutsideWindow", 99 * time.Hour, "Waiting, OutsideWindow"},
-		"Pause":            {"w-1 ConfigApplied=RolloutPaused", "Blocked, RolloutPaused", 0, ""},
-		"BudgetRecovers":   {"w-1 ConfigApplied=DrainBlocked budget", "Waiting, DrainBlocked", drainPatience, "Blocked, DrainBlocked"},
-		"BudgetTooTight":   {"w-1 ConfigApplied=DrainBlocked budget=permanent", "Blocked, DrainBlocked", 0, ""},
-		"RefusedRemoval":   {"cp-1 Removal=QuorumWouldBreak", "Waiting, QuorumWouldBreak", delayedPatience, "Blocked, QuorumWouldBreak"},
-		"RemovalAfterAdd":  {"cp-1 Removal=BelowDeclaredCount; cp-4 Ready=Booting", "Changing Starting cp-4", 9 * time.Minute, "Changing Starting cp-4"},
+		"AddonStarts": {
+			"prod addon=cni AddonsReady=AddonInstalling; w-1 Ready=WaitingForCNI", "Changing Installing the add-on cni", delayedPatience,
+			"Waiting, AddonInstalling",
+		},
+		"AddonFails":      {"prod addon=cni AddonsReady=AddonRefused; w-1 Ready=WaitingForCNI", "Blocked, AddonRefused", 0, ""},
+		"NotDrainedYet":   {"w-1 out Synced=ReconcileError", "Waiting, ReconcileError", 0, ""},
+		"Window":          {"w-1 ConfigApplied=OutsideWindow; w-2 ConfigApplied=WaitingForTurn", "Waiting, OutsideWindow", 99 * time.Hour, "Waiting, OutsideWindow"},
+		"Pause":           {"w-1 ConfigApplied=RolloutPaused", "Blocked, RolloutPaused", 0, ""},
+		"BudgetRecovers":  {"w-1 ConfigApplied=DrainBlocked budget", "Waiting, DrainBlocked", drainPatience, "Blocked, DrainBlocked"},
+		"BudgetTooTight":  {"w-1 ConfigApplied=DrainBlocked budget=permanent", "Blocked, DrainBlocked", 0, ""},
+		"RefusedRemoval":  {"cp-1 Removal=QuorumWouldBreak", "Waiting, QuorumWouldBreak", delayedPatience, "Blocked, QuorumWouldBreak"},
+		"RemovalAfterAdd": {"cp-1 Removal=BelowDeclaredCount; cp-4 Ready=Booting", "Changing Starting cp-4", 9 * time.Minute, "Changing Starting cp-4"},
 		"Prepared": {
 			"prod Transitioning+=EvenControlPlaneCount; cp-2 Removal=Prepared", "Changing Removing cp-2", delayedPatience, "Waiting, EvenControlPlaneCount",
 		},
