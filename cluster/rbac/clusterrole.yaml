@@ -42,7 +42,7 @@ rules:
   - apiGroups: [""]
     resources: [secrets]
     verbs: [get, list, watch, create, patch, delete]
-  # Patches that resources reference.
+  # Patches and add-ons that resources reference.
   - apiGroups: [""]
     resources: [configmaps]
     verbs: [get, watch]

@@ -237,7 +237,7 @@ func (a addonsRun) correctMistakes(ctx context.Context) error {
 	a.secrets["the value in the add-on"] = addonPassword
 	app := func(fields, policy string) func(context.Context) error {
 		return func(ctx context.Context) error {
-			return a.writeSource(ctx, fmt.Sprintf(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: app}, spec: {
+			return a.writeSource(ctx, fmt.Sprintf(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: app, namespace: shop}, spec: {
   selector: {matchLabels: {app: app}}, template: {metadata: {labels: {app: app}}, spec: {%s
     containers: [{name: app, image: app, imagePullPolicy: %s, args: [%s]}]}}}}`, fields, policy, addonPassword), "app -f - --secret")
 		}
@@ -248,8 +248,8 @@ func (a addonsRun) correctMistakes(ctx context.Context) error {
 			return a.apply(ctx, "{apiVersion: v1, kind: Secret, metadata: {name: app}, stringData: {manifests.yaml: '[*"+addonPassword+"'}}")
 		},
 		a.reports(reasons.AddonInvalid, "not valid YAML"), a.hasState(v1alpha1.StateBlocked),
-		app("", addonPassword), a.reports(reasons.AddonRefused, "Deployment default/app", "imagePullPolicy"), a.noSecrets,
-		app("nodeSelector: {disk: absent},", "Always"), a.reports(reasons.AddonInstalling, "Deployment default/app", "Unschedulable"),
+		app("", addonPassword), a.reports(reasons.AddonRefused, "Deployment shop/app", "imagePullPolicy"), a.noSecrets,
+		app("nodeSelector: {disk: absent},", "Always"), a.reports(reasons.AddonInstalling, "Deployment shop/app", "Unschedulable"),
 		app("", "Always"), a.checkNothingRepeated, a.noSecrets)
 }
 

@@ -2,9 +2,9 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: {name: {{ .Release.Name }}}
 spec:
-  selector: {matchLabels: {app: shop}}
+  selector: {matchLabels: {app: web}}
   template:
-    metadata: {labels: {app: shop}}
+    metadata: {labels: {app: web}}
     spec:
       containers:
         - name: web
