@@ -29,8 +29,9 @@ const (
 	// addonPoll is the shortest interval between two attempts. It also limits a request to an API server that has not started yet, because
 	// a virtual IP drops connections until a machine holds it.
 	addonPoll = time.Second
-	// startupWindow is how long the job polls for the first response of the API server. Afterwards, it waits for the condition Ready.
-	startupWindow = 15 * time.Minute
+	// startupPoll and startupWindow are how often and how long the job polls for the first response of the API server. Afterwards, it
+	// waits for the condition Ready.
+	startupPoll, startupWindow = 250 * time.Millisecond, 15 * time.Minute
 	// pollPerMiB keeps a large source from using more than a small share of a core, because each attempt parses it.
 	pollPerMiB = 2 * time.Second
 )
@@ -138,7 +139,7 @@ func (j addonsJob) awaitAPI(c *v1alpha1.TalosCluster, err error) time.Duration {
 	default:
 		j.report(c, reasons.AddonPending, "Add-on "+next+" waits for the Kubernetes API")
 		if j.clock.Since(c.GetCondition(v1alpha1.TypeAddonsReady).LastTransitionTime.Time) < startupWindow {
-			return addonPoll / 2
+			return startupPoll
 		}
 	}
 	if isReady(c) {

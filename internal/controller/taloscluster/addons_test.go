@@ -62,7 +62,7 @@ func TestAddonsJob(t *testing.T) {
 		want string
 	}{
 		{"a new cluster", func() {}, "AddonPending [Pending] 0s"},
-		{"the bootstrap", func() { annotated(v1alpha1.AnnotationBootstrapped, "uuid")(c) }, "AddonPending [Pending] 500ms"},
+		{"the bootstrap", func() { annotated(v1alpha1.AnnotationBootstrapped, "uuid")(c) }, "AddonPending [Pending] 250ms"},
 		{"a slow start", func() { clock.Step(startupWindow) }, "AddonPending [Pending] 0s"},
 		{"an observed cluster", func() {
 			isDown, c.Spec.ManagementPolicies = false, xpv2.ManagementPolicies{xpv2.ManagementActionObserve}
