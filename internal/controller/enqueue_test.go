@@ -272,6 +272,7 @@ func (b *bench) keepPace() {
 	b.t.Helper()
 	got := slices.Sorted(maps.Keys(b.pace.Overdue()))
 	want := []string{
+		"addons.taloscluster.ichor.maesh.dev",
 		"credentials.taloscluster.ichor.maesh.dev", "managed/taloscluster.ichor.maesh.dev", "managed/talosmachine.ichor.maesh.dev",
 		"manifests.taloscluster.ichor.maesh.dev", "operationstate.ichor.maesh.dev", "providerconfig/clusterproviderconfig",
 		"providerconfig/providerconfig", "snapshots.taloscluster.ichor.maesh.dev", "state.taloscluster.ichor.maesh.dev",
