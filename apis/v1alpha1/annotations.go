@@ -126,6 +126,16 @@ const (
 	// AnnotationClusterUID on the PKI Secret holds the UID of the TalosCluster that the Secret was created for.
 	AnnotationClusterUID = Group + "/cluster-uid"
 
+	// AnnotationOffered with the value true on a PKI Secret offers it to the next TalosCluster with that name. `ichorctl up` writes it, and
+	// the provider removes it when the TalosCluster has the cluster ID.
+	AnnotationOffered = Group + "/offered"
+
+	// AnnotationHandover marks the copies of an unfinished `ichorctl handover`. It identifies the source and the original.
+	AnnotationHandover = Group + "/handover"
+
+	// AnnotationInstalled holds the manifest that `ichorctl install` has last applied to an object, so that an upgrade can keep your edits.
+	AnnotationInstalled = Group + "/installed"
+
 	// AnnotationBootstrapped on a TalosCluster holds the UUID of the only machine that may receive the Bootstrap call. The provider writes
 	// it before the call. Only an etcd restore changes it.
 	AnnotationBootstrapped = Group + "/bootstrapped-by"
@@ -180,6 +190,9 @@ const (
 
 	// LabelCluster on Secrets and Leases names the TalosCluster that they belong to.
 	LabelCluster = Group + "/cluster"
+
+	// LabelInstaller marks the Helm release of a Crossplane that `ichorctl install` has installed, and may upgrade.
+	LabelInstaller = Group + "/installer"
 
 	// LabelPatchValues with the value true on a Secret allows patches to use its keys in secretVars. Users who can edit patches can then
 	// read those keys from their machines.

@@ -15,6 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
+	"github.com/maesh/provider-ichor/internal/kube/optimistic"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -69,15 +70,21 @@ type Blocked interface {
 	Wait() (reasons.Reason, step.Lock)
 }
 
+// Records stores what an Actor records in the resources of a cluster.
+type Records interface {
+	optimistic.Patcher
+	Create(ctx context.Context, o client.Object, options ...client.CreateOption) error
+}
+
 // An Actor executes steps.
 type Actor struct {
-	kube       client.Client
+	kube       Records
 	clock      clock.PassiveClock
 	background *Background
 }
 
 // New returns an Actor that writes records with kube, reads the time from clk and runs long calls in background.
-func New(kube client.Client, clk clock.PassiveClock, background *Background) *Actor {
+func New(kube Records, clk clock.PassiveClock, background *Background) *Actor {
 	return &Actor{kube: kube, clock: clk, background: background}
 }
 

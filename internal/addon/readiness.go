@@ -77,24 +77,36 @@ func (i *Installer) checkReady(ctx context.Context, targets []*target) error {
 		return nil
 	}
 	t := waiting[max(0, slices.IndexFunc(waiting, func(t *target) bool { return t.wait.workload != nil }))]
-	why, subject := t.wait.cause, ""
-	if t.wait.workload != nil {
-		if pod, c := i.explainPods(ctx, t.wait.workload); c.reason != "" {
-			why, subject = c, pod
-		}
-	}
-	text := why.reason
-	if !t.isConfidential && why.message != "" {
-		text = strings.TrimPrefix(why.reason+": "+why.message, string(status.InProgressStatus)+": ")
-	}
 	p := &Problem{
-		Reason: reasons.AddonInstalling, Cause: t.name + " is not ready: " + subject + quote(text),
+		Reason: reasons.AddonInstalling, Cause: i.describeWait(ctx, t.name, t.wait, t.isConfidential),
 		Next: "Correct the source or the cause in the cluster, or remove the entry from addons",
 	}
 	if t.wait.hasFailed {
 		p.Reason = reasons.AddonNotReady
 	}
 	return p
+}
+
+// Explain returns why an object is not ready, or an empty string if it is.
+func (i *Installer) Explain(ctx context.Context, live *unstructured.Unstructured) string {
+	if w := waitFor(live); w != nil {
+		return i.describeWait(ctx, manifest.Name(live), w, false)
+	}
+	return ""
+}
+
+func (i *Installer) describeWait(ctx context.Context, name string, w *wait, isConfidential bool) string {
+	why, subject := w.cause, ""
+	if w.workload != nil {
+		if pod, c := i.explainPods(ctx, w.workload); c.reason != "" {
+			why, subject = c, pod
+		}
+	}
+	text := why.reason
+	if !isConfidential && why.message != "" {
+		text = strings.TrimPrefix(why.reason+": "+why.message, string(status.InProgressStatus)+": ")
+	}
+	return name + " is not ready: " + subject + quote(text)
 }
 
 // hasReadyNode is false if the Nodes cannot be read.

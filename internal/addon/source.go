@@ -19,6 +19,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -31,6 +32,20 @@ const MaxParts = 128
 type Sources struct {
 	ConfigMap func(context.Context, types.NamespacedName) (*corev1.ConfigMap, error)
 	Secret    func(context.Context, types.NamespacedName) (*corev1.Secret, error)
+}
+
+// SourcesIn returns the Sources that a reader has.
+func SourcesIn(r client.Reader) Sources {
+	return Sources{
+		ConfigMap: func(ctx context.Context, key types.NamespacedName) (*corev1.ConfigMap, error) {
+			o := &corev1.ConfigMap{}
+			return o, r.Get(ctx, key, o)
+		},
+		Secret: func(ctx context.Context, key types.NamespacedName) (*corev1.Secret, error) {
+			o := &corev1.Secret{}
+			return o, r.Get(ctx, key, o)
+		},
+	}
 }
 
 // A Problem is a reason why an add-on has not finished.

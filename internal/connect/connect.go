@@ -33,6 +33,9 @@ const (
 	// PKISecretKey is the key of the PKI Secret that holds the Talos secrets bundle as YAML.
 	PKISecretKey = "secrets.yaml"
 
+	// IdentityKey is the key of the Secret in secretsRef that holds the age identity for an encrypted bundle.
+	IdentityKey = "age.key"
+
 	// PKIRotationKey is the key of the PKI Secret that holds the state of a CA rotation in progress.
 	PKIRotationKey = "rotation.yaml"
 

@@ -12,7 +12,6 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/clock"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
@@ -51,16 +50,7 @@ type addonsJob struct {
 func newAddonsJob(e external, open wiring.Opener) addonsJob {
 	return addonsJob{
 		open: open, clock: e.clock, record: e.record, wait: e.hints.Interval(), memory: quota.New(3*addon.MaxSize, addon.MaxSize),
-		sources: addon.Sources{
-			ConfigMap: func(ctx context.Context, key types.NamespacedName) (*corev1.ConfigMap, error) {
-				o := &corev1.ConfigMap{}
-				return o, e.uncached.Get(ctx, key, o)
-			},
-			Secret: func(ctx context.Context, key types.NamespacedName) (*corev1.Secret, error) {
-				o := &corev1.Secret{}
-				return o, e.uncached.Get(ctx, key, o)
-			},
-		},
+		sources: addon.SourcesIn(e.uncached),
 	}
 }
 

@@ -76,12 +76,17 @@ func (p *clusterPKI) checkBelongs(c *v1alpha1.TalosCluster) error {
 	case en != "" && en != id:
 		return fmt.Errorf("the PKI Secret %q belongs to cluster ID %q, but annotation %s specifies cluster ID %q, so the Secret is not "+
 			"used. Restore the correct Secret from a backup", name, id, meta.AnnotationKeyExternalName, en)
-	case en == "" && p.secret.GetAnnotations()[v1alpha1.AnnotationClusterUID] != string(c.GetUID()):
+	case en == "" && !p.isOffered() && p.secret.GetAnnotations()[v1alpha1.AnnotationClusterUID] != string(c.GetUID()):
 		return fmt.Errorf("the PKI Secret %q belongs to an earlier TalosCluster with this name and cluster ID %q. To resume managing "+
 			"that cluster, set annotation %s: %q. To start a new cluster, delete the Secret and its finalizer",
 			name, id, meta.AnnotationKeyExternalName, id)
 	}
 	return nil
+}
+
+// isOffered reports whether ichorctl has stored the PKI of a running cluster for this TalosCluster.
+func (p *clusterPKI) isOffered() bool {
+	return p.secret.GetAnnotations()[v1alpha1.AnnotationOffered] == "true"
 }
 
 // checkNoPreviousPKI returns an error if there is evidence that this cluster already had a PKI. Its machines trust only that PKI, so a
@@ -166,9 +171,9 @@ func (k *pkiStore) newBundleData(ctx context.Context, c *v1alpha1.TalosCluster, 
 	return data, nil
 }
 
-// isProtected reports whether the Secret has its finalizer and no owner references.
+// isProtected reports whether the Secret has its finalizer and no owner references, and is not offered to another TalosCluster.
 func (p *clusterPKI) isProtected() bool {
-	return controllerutil.ContainsFinalizer(p.secret, v1alpha1.FinalizerPKI) && len(p.secret.GetOwnerReferences()) == 0
+	return controllerutil.ContainsFinalizer(p.secret, v1alpha1.FinalizerPKI) && len(p.secret.GetOwnerReferences()) == 0 && !p.isOffered()
 }
 
 // checkNotDeleted returns an error if the Secret is being deleted. Its finalizer retains it, but a deletion cannot be undone.
@@ -185,6 +190,7 @@ func (k *pkiStore) protect(ctx context.Context, p *clusterPKI) error {
 	return k.patch(ctx, p, func(s *corev1.Secret) {
 		controllerutil.AddFinalizer(s, v1alpha1.FinalizerPKI)
 		s.SetOwnerReferences(nil)
+		meta.RemoveAnnotations(s, v1alpha1.AnnotationOffered)
 	})
 }
 

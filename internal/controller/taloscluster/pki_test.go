@@ -325,6 +325,17 @@ func TestForeignPKI(t *testing.T) {
 			cluster: newCluster(annotated(meta.AnnotationKeyExternalName, oursID)),
 			pki:     pkiSecret(ours, noted(v1alpha1.AnnotationClusterUID, "before the restore")),
 		},
+		"Offered": {
+			reason:  "ichorctl up stores the PKI before the TalosCluster exists.",
+			cluster: newCluster(),
+			pki:     pkiSecret(ours, noted(v1alpha1.AnnotationClusterUID, ""), noted(v1alpha1.AnnotationOffered, "true")),
+		},
+		"OfferedToOtherID": {
+			reason:  "An offer does not replace the keys of an existing cluster.",
+			cluster: newCluster(annotated(meta.AnnotationKeyExternalName, otherID)),
+			pki:     pkiSecret(ours, noted(v1alpha1.AnnotationOffered, "true")),
+			wantErr: "is not used",
+		},
 		"OtherID": {
 			reason:  "The PKI of another cluster is not used, even if it was made for this object.",
 			cluster: newCluster(annotated(meta.AnnotationKeyExternalName, otherID)),

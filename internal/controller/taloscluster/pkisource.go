@@ -16,9 +16,6 @@ import (
 	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
-// keyIdentity is the key of the Secret in secretsRef that holds the age identity for an encrypted bundle.
-const keyIdentity = "age.key"
-
 // readSource returns the decrypted file that secretsRef selects.
 func (k *pkiStore) readSource(ctx context.Context, c *v1alpha1.TalosCluster) ([]byte, error) {
 	ref, s := c.Spec.ForProvider.SecretsRef, &corev1.Secret{}
@@ -29,9 +26,9 @@ func (k *pkiStore) readSource(ctx context.Context, c *v1alpha1.TalosCluster) ([]
 	if !ok {
 		return nil, fmt.Errorf("cannot read spec.forProvider.secretsRef: Secret %q has no key %q", ref.Name, sourceKey(c))
 	}
-	data, err := agefile.Decrypt(data, s.Data[keyIdentity])
+	data, err := agefile.Decrypt(data, s.Data[connect.IdentityKey])
 	if errors.Is(err, agefile.ErrNoIdentity) {
-		err = fmt.Errorf("%w. Add the identity to that Secret with the key %s", err, keyIdentity)
+		err = fmt.Errorf("%w. Add the identity to that Secret with the key %s", err, connect.IdentityKey)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot read spec.forProvider.secretsRef: key %q of Secret %q: %w", sourceKey(c), ref.Name, err)

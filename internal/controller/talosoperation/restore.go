@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 
@@ -17,7 +16,6 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
-	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/guard"
@@ -157,7 +155,7 @@ func (p *reconcileState) runRestore(
 	if p.machines[id] == nil {
 		return p.markStepFailed(errors.New("no control plane is available to restore etcd on")), nil
 	}
-	snapshot := p.snapshotToSend(r.Snapshot)
+	snapshot := p.transfer(clients).Upload(r.Snapshot)
 	w := disruption.Work{
 		Cluster: clusterOf(p.op), By: p.holder(string(p.op.Spec.Kind)),
 		Object: p.machines[id], Clients: clients, Snapshot: snapshot,
@@ -176,26 +174,6 @@ func (p *reconcileState) runRestore(
 		return reconcile.Result{}, p.end(ctx, v1alpha1.OperationSucceeded)
 	}
 	return p.applyOutcome(p.machines[id].GetName(), o, err)
-}
-
-// snapshotToSend returns the upload of a snapshot with a raised revision. The store receives the same data before etcd starts from it.
-func (p *reconcileState) snapshotToSend(name string) act.Snapshot {
-	keeper, clock, clusterID := p.keeper, p.clock, meta.GetExternalName(p.cluster)
-	return act.Snapshot{Name: name, Send: func(ctx context.Context, upload func(func(io.Writer) error) error) error {
-		s, err := keeper.Get(ctx, name)
-		if err != nil {
-			return err
-		}
-		db, err := keeper.Prepare(ctx, s, clock.Now())
-		if err != nil {
-			return err
-		}
-		defer db.Close()
-		if err := upload(func(to io.Writer) error { return db.WriteSnapshot(ctx, to) }); err != nil {
-			return err
-		}
-		return keeper.StartHistory(ctx, s, db, clusterID, clock.Now())
-	}}
 }
 
 // observeRestored adds the state of the Kubernetes API: whether it serves the restored revision, and the Nodes of removed machines.

@@ -54,23 +54,12 @@ func NewOpener(c *connect.Connector, s *survey.Surveyor) Opener {
 }
 
 type clients struct {
-	*connect.Access
+	act.Connected
 	survey *survey.Surveyor
 }
 
-func (c clients) Machine(address string) act.Machine { return c.Access.Machine(address) }
-func (c clients) Drain() v1alpha1.MachineDrain       { return c.Settings.Drain }
-func (c clients) ImageFactory() string               { return c.Settings.ImageFactory }
-func (c clients) KeepsSnapshots() bool               { return c.Settings.KeepsSnapshots }
-
 func (c clients) IntermediateVersions() v1alpha1.IntermediateVersions {
 	return c.Settings.IntermediateVersions
-}
-
-func (c clients) Session(address string) act.Session { return c.Access.Machine(address).Session() }
-
-func (c clients) MaintenanceSession(address, fingerprint string) act.MaintenanceSession {
-	return c.Maintenance(address, fingerprint).Session()
 }
 
 func (c clients) Look(ctx context.Context, mg *v1alpha1.TalosMachine) (survey.Observation, error) {

@@ -91,7 +91,7 @@ func Steps(f facts.Cluster, r Restore) []string {
 		wiped = append(wiped, m.Name)
 	}
 	from := "select the most recent data among those copies and the stored snapshots"
-	switch data := describeData(f.TakenAt, r.Planned); {
+	switch data := DescribeData(f.TakenAt, r.Planned); {
 	case r.Snapshot != "" || r.Named != "":
 		from = fmt.Sprintf("verify snapshot %s (%s)", cmp.Or(r.Snapshot, r.Named), data)
 	case r.Obstacle != nil:

@@ -44,7 +44,7 @@ func Select(now time.Time, candidates []Candidate) (Candidate, *guard.Refusal) {
 	}
 	var rivals []string
 	for _, c := range newest[max(len(newest)-maxRivals, 0):] {
-		rivals = append(rivals, fmt.Sprintf("%s (%s)", c.Name, describeData(now, c)))
+		rivals = append(rivals, fmt.Sprintf("%s (%s)", c.Name, DescribeData(now, c)))
 	}
 	return Candidate{}, guard.Refuse(reasons.SnapshotAmbiguous,
 		"Cancel this operation, and create one that names a snapshot in spec.restore.snapshot",
@@ -97,8 +97,8 @@ func supersedes(later, earlier Candidate) bool {
 	return later.Revision >= earlier.Revision && (later.WrittenAt.IsZero() || !later.WrittenAt.Add(clockTolerance).Before(earlier.WrittenAt))
 }
 
-// describeData states the time, the age and the revision of the data in a snapshot. The age changes the status once per minute.
-func describeData(now time.Time, c Candidate) string {
+// DescribeData states the time, the age and the revision of the data in a snapshot. The age changes the status once per minute.
+func DescribeData(now time.Time, c Candidate) string {
 	text := "data of unknown age"
 	if !c.WrittenAt.IsZero() {
 		const hour, day = 60, 24 * 60

@@ -10,9 +10,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
+// A Patcher is the part of a client that this package uses.
+type Patcher interface {
+	Patch(ctx context.Context, o client.Object, patch client.Patch, options ...client.PatchOption) error
+}
+
 // Patch writes the difference between current and modified, and fails with a conflict if the object has changed since current was read.
 // On success, current receives the new metadata. It keeps its status, which the reconcile may not have persisted yet.
-func Patch(ctx context.Context, c client.Writer, current, modified client.Object) error {
+func Patch(ctx context.Context, c Patcher, current, modified client.Object) error {
 	if err := c.Patch(ctx, modified, client.MergeFromWithOptions(current, client.MergeFromWithOptimisticLock{})); err != nil {
 		return err
 	}
@@ -25,7 +30,7 @@ func Patch(ctx context.Context, c client.Writer, current, modified client.Object
 }
 
 // Set is Patch for a copy of the object on which a setter has stored a value.
-func Set[T client.Object, V any](ctx context.Context, c client.Writer, o T, set func(T, V) error, value V) error {
+func Set[T client.Object, V any](ctx context.Context, c Patcher, o T, set func(T, V) error, value V) error {
 	modified, _ := o.DeepCopyObject().(T)
 	if err := set(modified, value); err != nil {
 		return err
@@ -34,7 +39,7 @@ func Set[T client.Object, V any](ctx context.Context, c client.Writer, o T, set 
 }
 
 // Annotate is Patch for annotations. An empty value removes the annotation.
-func Annotate(ctx context.Context, c client.Writer, o client.Object, annotations map[string]string) error {
+func Annotate(ctx context.Context, c Patcher, o client.Object, annotations map[string]string) error {
 	modified, _ := o.DeepCopyObject().(client.Object)
 	meta.AddAnnotations(modified, maps.Clone(annotations))
 	for key, value := range annotations {
