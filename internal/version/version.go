@@ -1,4 +1,5 @@
-// Package version reports the version of the build. The version is informational and must never change behavior.
+// Package version reports the version of the build. The version selects the packages that ichorctl installs, and must never
+// change other behavior.
 package version
 
 import "runtime/debug"
@@ -8,6 +9,9 @@ const unknown = "v0.0.0"
 
 // Version is the version of this build. The Makefile sets it with a linker flag. Otherwise it comes from the Go build information.
 var Version = unknown
+
+// Registry is the registry and organization of the packages of this build, or empty. The Makefile sets it with a linker flag.
+var Registry string
 
 func init() {
 	if info, ok := debug.ReadBuildInfo(); ok {

@@ -4,13 +4,9 @@ package xpkg
 
 import (
 	"errors"
-	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/crossplane/crossplane-runtime/v2/pkg/xpkg"
-	"github.com/google/go-containerregistry/pkg/name"
-	"golang.org/x/mod/semver"
+	"github.com/maesh/provider-ichor/internal/release"
 )
 
 // Package describes one Crossplane package. Its paths are relative to the root of the source tree.
@@ -45,7 +41,7 @@ func (p Package) binaries() []string {
 // The packages of this repository.
 var (
 	Provider = Package{
-		Name:     "provider-ichor",
+		Name:     release.Provider,
 		Meta:     "package/provider/crossplane.yaml",
 		Objects:  []string{"package/crds", "package/webhooks.yaml"},
 		Examples: []string{"examples/cluster"},
@@ -53,13 +49,13 @@ var (
 		Tools:    []string{"ichorctl"}, // Serves the web UI; see examples/ui.
 	}
 	Function = Package{
-		Name:    "function-ichor-topology",
+		Name:    release.Function,
 		Meta:    "package/function/crossplane.yaml",
 		Objects: []string{"package/function"},
 		Command: "function-ichor-topology",
 	}
 	Configuration = Package{
-		Name:     "configuration-ichor",
+		Name:     release.Configuration,
 		Meta:     "package/configuration/crossplane.yaml",
 		Objects:  []string{"package/configuration"},
 		Examples: []string{"examples/topology"},
@@ -99,34 +95,18 @@ func (o Options) architectures() []string {
 	return append([]string{"amd64"}, o.Architectures...)
 }
 
-// Reference returns the OCI reference of a package, such as "registry.example.org/ichor/provider-ichor:v0.1.0".
-func (o Options) Reference(p Package) string { return o.repository(p.Name) + ":" + o.Version }
-
-func (o Options) repository(pkg string) string {
-	return strings.TrimSuffix(o.Registry, "/") + "/" + pkg
+// Packages returns the names and references of the build.
+func (o Options) Packages() release.Packages {
+	return release.Packages{Registry: o.Registry, Version: o.Version}
 }
 
-// InstalledName returns the name that Crossplane gives to a package that it installs as a dependency: the repository path as a DNS label.
-func (o Options) InstalledName(pkg string) (string, error) {
-	repository, err := name.NewRepository(o.repository(pkg))
-	if err != nil {
-		return "", fmt.Errorf("cannot parse the repository of %s: %w", pkg, err)
-	}
-	return xpkg.ToDNSLabel(repository.RepositoryStr()), nil
-}
+// Reference returns the OCI reference of a package.
+func (o Options) Reference(p Package) string { return o.Packages().Reference(p.Name) }
 
 // Validate returns an error if Crossplane could not install packages that are built with these options.
 func (o Options) Validate() error {
-	if !semver.IsValid(o.Version) || semver.Canonical(o.Version) != o.Version {
-		return fmt.Errorf("version %q is not a semantic version such as v0.1.0 or v0.1.0-rc.1", o.Version)
-	}
-	host, _, _ := strings.Cut(o.Registry, "/")
-	if !strings.Contains(host, ".") {
-		// Crossplane would reject the reference only at install time.
-		return fmt.Errorf("registry %q must start with a hostname that contains a dot", o.Registry)
-	}
-	if _, err := name.NewTag(o.Reference(Provider), name.StrictValidation); err != nil {
-		return fmt.Errorf("registry %q and version %q do not form a valid OCI reference: %w", o.Registry, o.Version, err)
+	if err := o.Packages().Validate(); err != nil {
+		return err
 	}
 	if len(o.Architectures) == 0 {
 		return errors.New("at least one architecture is required")

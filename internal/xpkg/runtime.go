@@ -30,8 +30,9 @@ const (
 
 // Compile builds a command into a static binary. It overrides the Go settings that would make the result depend on the build host.
 func (o Options) Compile(ctx context.Context, command, goos, arch, output string) error {
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath",
-		"-ldflags=-s -w -X "+modulePath+"/internal/version.Version="+o.Version, "-o", output, "./cmd/"+command)
+	flags := fmt.Sprintf("-ldflags=-s -w -X %[1]s.Version=%[2]s -X %[1]s.Registry=%[3]s",
+		modulePath+"/internal/version", o.Version, o.Registry)
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", flags, "-o", output, "./cmd/"+command)
 	cmd.Dir = o.Root
 	cmd.Env = append(os.Environ(), "GOOS="+goos, "GOARCH="+arch, "CGO_ENABLED=0", "GOAMD64=v1", "GOARM64=v8.0", "GOEXPERIMENT=",
 		"GOWORK=off", "GOFLAGS=-mod=readonly -buildvcs=false")

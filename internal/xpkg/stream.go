@@ -53,7 +53,7 @@ func (o Options) meta(p Package) (*unstructured.Unstructured, error) {
 	for _, n := range needs {
 		need, _ := n.(map[string]any)
 		if name, _ := need["package"].(string); name != "" && !strings.Contains(name, "/") {
-			need["package"] = o.repository(name)
+			need["package"] = o.Packages().Repository(name)
 		}
 		if constraint, _ := need["version"].(string); strings.Contains(constraint, versionPlaceholder) {
 			need["version"] = o.expandConstraint(constraint)
@@ -111,10 +111,7 @@ func (o Options) resolveFunctionNames(text []byte) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the pipeline of Composition %q: %w", composition.GetName(), err)
 		}
-		installed, err := o.InstalledName(function)
-		if err != nil {
-			return nil, err
-		}
+		installed := o.Packages().InstalledName(function)
 		if err := unstructured.SetNestedField(step, installed, "functionRef", "name"); err != nil {
 			return nil, fmt.Errorf("cannot set the reference to function %q: %w", function, err)
 		}
