@@ -16,12 +16,15 @@ VERSION       ?= $(shell git describe --tags --match 'v*' --dirty 2>/dev/null ||
 REGISTRY      ?= registry.example.org/ichor
 XPKG           = $(RUN) ./cmd/xpkg --registry '$(REGISTRY)' --tag '$(VERSION)'
 RELEASE_DIR   ?= dist
+# The architectures of the cluster that make deploy installs in.
+ARCH          ?= $(shell $(GO) env GOARCH)
 # The platforms of ichorctl. The packages are built for amd64 and for each architecture in this list.
 PLATFORMS     ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 # The krew manifest downloads the ichorctl archives from this URL.
 DOWNLOAD_URL  ?= https://github.com/maesh/provider-ichor/releases/download/$(VERSION)
 COSIGN        ?= cosign
-LDFLAGS        = -s -w -X github.com/maesh/provider-ichor/internal/version.Version=$(VERSION)
+LDFLAGS        = -s -w -X github.com/maesh/provider-ichor/internal/version.Version=$(VERSION) \
+                 -X github.com/maesh/provider-ichor/internal/version.Registry=$(REGISTRY)
 PREPARE        = $(RUN) ./internal/test/lab/tools/prepare
 DEMO_COMMANDS  = lab provider talossim ichorctl
 # Compiler flags for the commands of the short demo. By default, it shares its objects with make build and make test.
@@ -151,6 +154,7 @@ bench: build tools ## Measure resource usage and latency with up to 5,000 machin
 .PHONY: bench-jobs
 bench-jobs: build tools ## Measure how much time the product adds to each job (one hour); see JOBS_FLAGS=--help
 	@bin/lab jobs $(JOBS_FLAGS)
+	@$(if $(JOBS_FLAGS),,bin/lab up)
 
 .PHONY: soak
 soak: build tools ## Run random requests and faults for MINUTES, starting at SEED (0 is random); prints the seed and minimizes failures
@@ -188,6 +192,11 @@ package: ## Build the Crossplane packages into bin/packages
 .PHONY: publish
 publish: ## Build the packages and push them: make publish REGISTRY=... VERSION=v0.1.0
 	@$(XPKG) push
+
+.PHONY: deploy
+deploy: ## Build and push the packages, and install them in the cluster of your kubeconfig: make deploy REGISTRY=...; see INSTALL_FLAGS=--help
+	@$(XPKG) push $(addprefix --arch=,$(ARCH))
+	@$(RUN) ./cmd/ichorctl install --registry '$(REGISTRY)' --package-version '$(VERSION)' $(INSTALL_FLAGS)
 
 .PHONY: release
 release: ## Build the packages, ichorctl, manifests and schemas into dist/: make release VERSION=v0.1.0 REGISTRY=...

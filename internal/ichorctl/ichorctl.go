@@ -1,5 +1,5 @@
 // Package ichorctl implements the CLI. It reads and writes objects in the management cluster with the caller's permissions, so each
-// action is also possible through Git. It must never change a machine directly.
+// action is also possible through Git. It must change a machine directly only in up and recover, which have no provider.
 package ichorctl
 
 import (
@@ -12,6 +12,7 @@ import (
 	"os/signal"
 	"syscall"
 
+	"github.com/go-logr/logr"
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -21,6 +22,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -68,6 +70,7 @@ func Main(name string, args []string) int {
 
 // Run runs the command in args and returns its exit code.
 func (c *Call) Run(ctx context.Context, args []string) int {
+	log.SetLogger(logr.Discard()) // Without a logger, a client that is created after 30 seconds prints a stack trace.
 	c.Out, c.Err = plainWriter{unfiltered(c.Out)}, plainWriter{unfiltered(c.Err)}
 	root := c.newRootCommand() //nolint:contextcheck // Completion functions use the context of the command.
 	root.SetArgs(args)
@@ -94,8 +97,8 @@ func (c *Call) newRootCommand() *cobra.Command {
 		Use:   c.Name,
 		Short: "Inspect and operate Talos clusters",
 		Long: "Inspect and operate Talos clusters.\n\n" +
-			"The commands use your kubeconfig and your permissions in the management cluster. They never modify a machine directly.\n" +
-			"Each action changes Kubernetes objects, so you can also make the same change through Git.\n\n" +
+			"The commands use your kubeconfig and your permissions in the management cluster. Only up and recover modify a machine directly.\n" +
+			"Each other action changes Kubernetes objects, so you can also make the same change through Git.\n\n" +
 			"Unless a command lists other exit codes, it exits with 0 on success and 1 on error.",
 		Example:       fmt.Sprintf("  %[1]s status\n  %[1]s explain prod-cp-3\n  %[1]s plan upgrade prod --talos v1.14.1", c.Name),
 		Annotations:   map[string]string{cobra.CommandDisplayNameAnnotation: c.Name},
@@ -127,6 +130,7 @@ func (c *Call) newRootCommand() *cobra.Command {
 	)
 	root.AddCommand(c.newImportCommand(), c.newInitCommand(), c.newSupportCommand(), c.newSnapshotCommand(), c.newExportCommand())
 	root.AddCommand(c.newCredentialCommand(kubeconfig), c.newCredentialCommand(talosconfig))
+	root.AddCommand(c.newInstallCommand(), c.newUninstallCommand(), c.newUpCommand(), c.newRecoverCommand(), c.newHandoverCommand())
 	root.AddCommand(c.newAddonCommand(), c.newVersionCommand())
 	addUsageToArgErrors(root)
 	return root

@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"io"
+	"regexp"
 	"strings"
 
 	"sigs.k8s.io/yaml"
@@ -50,3 +51,13 @@ func marshalYAML(v any) ([]byte, error) {
 
 // singleLine replaces line feeds and tabs with spaces, so that a value cannot add lines to the output.
 func singleLine(text string) string { return strings.NewReplacer("\n", " ", "\t", " ").Replace(text) }
+
+var isShellWord = regexp.MustCompile(`^[\w,./:=+@-]+$`).MatchString
+
+// shellWord quotes a text for a command that the user may paste into a shell.
+func shellWord(text string) string {
+	if isShellWord(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(singleLine(text), "'", `'\''`) + "'"
+}

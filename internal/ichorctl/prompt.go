@@ -46,6 +46,18 @@ func (c *Call) confirm(ctx context.Context, question string) error {
 	return nil
 }
 
+// confirmPlan prints the steps of a command, and asks for them unless yes is true.
+func (c *Call) confirmPlan(ctx context.Context, cluster string, plan []string, yes bool, question string) error {
+	fmt.Fprintf(c.Out, "Plan for %s:\n", cluster)
+	for _, line := range plan {
+		fmt.Fprintln(c.Out, "  "+singleLine(line))
+	}
+	if yes {
+		return nil
+	}
+	return c.confirm(ctx, question)
+}
+
 // confirmName requires the user to type a name, unless a flag already provided it.
 func (c *Call) confirmName(ctx context.Context, name, given, question string) error {
 	if given == "" {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -17,7 +16,6 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/ichorctl/adopt"
 	"github.com/maesh/provider-ichor/internal/ichorctl/preview"
-	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
@@ -29,7 +27,6 @@ type renderFlags struct {
 	files            []string
 	secrets, dir     string
 	identity         string
-	snapshot         string
 	generatesSecrets bool
 }
 
@@ -44,12 +41,9 @@ func (c *Call) newRenderCommand() *cobra.Command {
 			"Without --secrets, the output has placeholders instead of keys, passwords and environment variables, and lacks the patches\n" +
 			"in Secrets. Arguments, embedded files and manifests are printed unless they contain a private key.\n\n" +
 			"With --secrets, the command writes one file per machine and a talosconfig that is valid for one year. The files have mode\n" +
-			"0600, and existing files are never overwritten. All ConfigMaps and Secrets with patches must be in the input.\n\n" +
-			"It then prints the talosctl commands that create the cluster from the approved machines. With --recover-from, it verifies\n" +
-			"an etcd snapshot and prints the commands that restore it. It never runs these commands.",
+			"0600, and existing files are never overwritten. All ConfigMaps and Secrets with patches must be in the input.",
 		Example: fmt.Sprintf("  %[1]s render -f prod.yaml\n"+
-			"  %[1]s render -f prod.yaml --secrets secrets.yaml --generate-secrets -o prod/\n"+
-			"  %[1]s render -f prod.yaml --secrets secrets.yaml --recover-from db.snapshot -o recovery/", c.Name),
+			"  %[1]s render -f prod.yaml --secrets secrets.yaml --generate-secrets -o prod/", c.Name),
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return c.render(cmd.Context(), f, args) },
 	}
@@ -58,11 +52,10 @@ func (c *Call) newRenderCommand() *cobra.Command {
 	cmd.Flags().StringVar(&f.identity, "identity", "", "File with the age key that decrypts the file of --secrets")
 	cmd.Flags().BoolVar(&f.generatesSecrets, "generate-secrets", false, "Create the file of --secrets with a new bundle")
 	cmd.Flags().StringVarP(&f.dir, "output", "o", "", "Directory for the files; required with --secrets")
-	cmd.Flags().StringVar(&f.snapshot, "recover-from", "", "Unencrypted etcd snapshot to print the restore commands for")
 	return cmd
 }
 
-func (f renderFlags) check(ctx context.Context) error {
+func (f renderFlags) check() error {
 	switch {
 	case len(f.files) == 0:
 		return errors.New("specify the manifests with -f")
@@ -70,20 +63,15 @@ func (f renderFlags) check(ctx context.Context) error {
 		return errors.New("specify the file for the new bundle with --secrets")
 	case f.secrets != "" && f.dir == "":
 		return errors.New("specify a directory with -o, because the configurations contain the keys of the cluster")
-	case f.snapshot == "":
-		return nil
-	case f.secrets == "" || f.generatesSecrets:
-		return errors.New("a restore needs the existing secrets bundle. Specify it with --secrets, and omit --generate-secrets")
 	}
-	dir := snapshotstore.NewRepository(snapshotstore.Directory(filepath.Dir(f.snapshot)), "", snapshotstore.Keys{})
-	return dir.Read(ctx, snapshotstore.Snapshot{Name: filepath.Base(f.snapshot), File: filepath.Base(f.snapshot)}, io.Discard)
+	return nil
 }
 
 func (c *Call) render(ctx context.Context, f renderFlags, only []string) error {
-	if err := f.check(ctx); err != nil {
+	if err := f.check(); err != nil {
 		return err
 	}
-	files, key, err := c.loadOneCluster(ctx, f, only)
+	files, key, err := c.loadOneCluster(ctx, f.files, only)
 	if err != nil {
 		return err
 	}
@@ -111,20 +99,17 @@ func (c *Call) render(ctx context.Context, f renderFlags, only []string) error {
 	return c.writeCluster(f, r, bundle, out)
 }
 
-// writeCluster writes the configurations and the credentials of a cluster, and prints the commands that use them.
+// writeCluster writes the configurations and the credentials of a cluster.
 func (c *Call) writeCluster(f renderFlags, r preview.Rendering, bundle *pki.Bundle, configs []adopt.File) error {
 	credentials, err := bundle.Talosconfig(r.Cluster.GetName(), r.Endpoints, renderedCertificateTTL, c.Clock.Now())
 	configs = append(configs, adopt.File{Name: string(talosconfig), Data: credentials})
 	if err = cmp.Or(err, checkAbsent(f.dir, configs)); err == nil && f.generatesSecrets { // A new bundle would not match earlier files.
 		err = c.writeBundle(f.secrets, bundle)
 	}
-	if err == nil {
-		err = c.writeFiles(f.dir, configs)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		printTalosctl(c.Out, r, f.dir, f.snapshot)
-	}
-	return err
+	return c.writeFiles(f.dir, configs)
 }
 
 // checkAbsent returns an error if a directory already has one of the files.
@@ -156,13 +141,13 @@ func adoptionWarnings(r preview.Rendering, bundle *pki.Bundle) (all []string) {
 }
 
 // loadOneCluster loads the manifests and selects the cluster that only names, or else their only cluster.
-func (c *Call) loadOneCluster(ctx context.Context, f renderFlags, only []string) (*preview.Files, types.NamespacedName, error) {
+func (c *Call) loadOneCluster(ctx context.Context, paths, only []string) (*preview.Files, types.NamespacedName, error) {
 	ns, err := c.manifestNamespace()
 	if err != nil {
 		return nil, types.NamespacedName{}, err
 	}
 	files := &preview.Files{Namespace: ns}
-	if err := c.loadManifests(ctx, files, f.files); err != nil {
+	if err := c.loadManifests(ctx, files, paths); err != nil {
 		return nil, types.NamespacedName{}, err
 	}
 	keys := slices.DeleteFunc(preview.Clusters(files), func(key types.NamespacedName) bool {
@@ -184,7 +169,7 @@ func (f renderFlags) bundle(talosVersion string) (*pki.Bundle, error) {
 		return pki.NewBundle(talosVersion)
 	}
 	bundle, err := readBundle(f.secrets, f.identity)
-	if errors.Is(err, fs.ErrNotExist) && f.snapshot == "" {
+	if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%w. To create one, add --generate-secrets", err)
 	}
 	return bundle, err

@@ -5,14 +5,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
 	clientconfig "github.com/siderolabs/talos/pkg/machinery/client/config"
 
 	"github.com/maesh/provider-ichor/internal/talos/pki"
-	"github.com/maesh/provider-ichor/internal/test/kit"
 )
 
 const (
@@ -82,37 +80,5 @@ func TestRenderWithBundle(t *testing.T) {
 	}
 	if c, err := clientconfig.FromBytes(read("first/talosconfig")); err != nil || c.Contexts["edge"].Endpoints[0] != "198.51.100.6" {
 		t.Errorf("the talosconfig does not lead to the control plane: %v", err)
-	}
-}
-
-func TestRenderPrintsCommands(t *testing.T) {
-	t.Chdir(t.TempDir())
-	approved := strings.Replace(fmt.Sprintf(renderedTopology, "v1.14.1")+privatePatch, "address: 198.51.100.6",
-		"address: 198.51.100.6, maintenanceAddress: 198.51.100.9, approved: true", 1)
-	snapshot, _ := kit.EtcdDatabase{}.Snapshot()
-	for name, data := range map[string][]byte{"db": snapshot, "cut": snapshot[:512]} {
-		if err := os.WriteFile(name, data, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, step := range []struct {
-		flags      []string
-		has, lacks []string
-	}{
-		{[]string{"-o=it's", "--generate-secrets"}, []string{
-			"warning: secretsRef is not set",
-			`talosctl apply-config --insecure --nodes 198.51.100.9 --file 'it'\''s/edge-a.yaml'`,
-			`talosctl bootstrap --talosconfig 'it'\''s/talosconfig' -e 198.51.100.6 -n 198.51.100.6`,
-		}, []string{"198.51.100.7", "reset"}},
-		{[]string{"-o=a", "--recover-from=db"}, []string{"--system-labels-to-wipe EPHEMERAL,ETCD", "bootstrap --recover-from db"}, nil},
-		{[]string{"-o=b", "--recover-from=cut"}, []string{"truncated"}, []string{"talosctl", "wrote"}},
-		{[]string{"-o=c", "--recover-from=db", "--generate-secrets"}, []string{"needs the existing secrets"}, []string{"talosctl"}},
-	} {
-		out := run(t, nil, approved, append([]string{"render", "-f", "-", "--secrets=secrets.yaml"}, step.flags...)...)
-		for _, part := range slices.Concat(step.has, step.lacks) {
-			if want := slices.Contains(step.has, part); strings.Contains(out, part) != want {
-				t.Errorf("%v: the output has %q: %t, want %t:\n%s", step.flags, part, !want, want, out)
-			}
-		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"helm.sh/helm/v4/pkg/chart/common"
 	"helm.sh/helm/v4/pkg/chart/loader"
 	chartv2 "helm.sh/helm/v4/pkg/chart/v2"
+	loaderv2 "helm.sh/helm/v4/pkg/chart/v2/loader"
 	"helm.sh/helm/v4/pkg/cli"
 	"helm.sh/helm/v4/pkg/cli/values"
 	"helm.sh/helm/v4/pkg/getter"
@@ -37,7 +38,9 @@ type Chart struct {
 	Release, Namespace             string
 	// Kubernetes is the version that the chart is rendered for.
 	Kubernetes string
-	Values     values.Options
+	// Defaults is a YAML text with values. Values overrides them.
+	Defaults string
+	Values   values.Options
 	// PlainHTTP allows an OCI registry without TLS.
 	PlainHTTP bool
 }
@@ -93,10 +96,28 @@ func (c Chart) inNamespace(u *unstructured.Unstructured) *unstructured.Unstructu
 	return u
 }
 
-func (c Chart) dryRun(ctx context.Context) (*chartv2.Chart, *release.Release, error) {
-	settings := cli.New()
-	install := action.NewInstall(action.NewConfiguration(action.ConfigurationSetLogger(slog.DiscardHandler)))
+func (c Chart) dryRun(ctx context.Context) (_ *chartv2.Chart, _ *release.Release, err error) {
+	install := newInstall()
 	install.DryRunStrategy, install.Replace, install.ReleaseName, install.Namespace = action.DryRunClient, true, c.Release, c.Namespace
+	if install.KubeVersion, err = common.ParseKubeVersion(c.Kubernetes); err != nil {
+		return nil, nil, fmt.Errorf("invalid Kubernetes version %q", c.Kubernetes)
+	}
+	loaded, merged, err := c.Load()
+	if err != nil {
+		return nil, nil, err
+	}
+	result, err := install.RunWithContext(ctx, loaded, merged)
+	r, _ := result.(*release.Release) // A chart of this type has such a release.
+	return loaded, r, err
+}
+
+func newInstall() *action.Install {
+	return action.NewInstall(action.NewConfiguration(action.ConfigurationSetLogger(slog.DiscardHandler)))
+}
+
+// Load downloads or reads the chart, and returns it with its values.
+func (c Chart) Load() (*chartv2.Chart, map[string]any, error) {
+	settings, install := cli.New(), newInstall()
 	install.RepoURL, install.Version, install.PlainHTTP = c.Repository, c.Version, c.PlainHTTP
 	options := []registry.ClientOption{registry.ClientOptWriter(io.Discard), registry.ClientOptCredentialsFile(settings.RegistryConfig)}
 	if c.PlainHTTP {
@@ -107,11 +128,9 @@ func (c Chart) dryRun(ctx context.Context) (*chartv2.Chart, *release.Release, er
 		return nil, nil, err
 	}
 	install.SetRegistryClient(registries)
-	if install.KubeVersion, err = common.ParseKubeVersion(c.Kubernetes); err != nil {
-		return nil, nil, fmt.Errorf("invalid Kubernetes version %q", c.Kubernetes)
-	}
-	merged, err := c.Values.MergeValues(getter.All(settings))
-	if err != nil {
+	defaults, defaultsErr := common.ReadValues([]byte(c.Defaults))
+	given, err := c.Values.MergeValues(getter.All(settings))
+	if err := cmp.Or(defaultsErr, err); err != nil {
 		return nil, nil, err
 	}
 	path, err := install.LocateChart(c.Reference, settings)
@@ -119,12 +138,7 @@ func (c Chart) dryRun(ctx context.Context) (*chartv2.Chart, *release.Release, er
 		return nil, nil, err
 	}
 	loaded, err := load(path)
-	if err != nil {
-		return nil, nil, err
-	}
-	result, err := install.RunWithContext(ctx, loaded, merged)
-	r, _ := result.(*release.Release) // A chart of this type has such a release.
-	return loaded, r, err
+	return loaded, loaderv2.MergeMaps(defaults, given), err
 }
 
 func load(path string) (*chartv2.Chart, error) {

@@ -9,9 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"helm.sh/helm/v4/pkg/cli/values"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/addon"
@@ -58,14 +56,7 @@ func Cilium(ctx context.Context, c Cluster, reference string) (*Source, error) {
 	for line := range strings.SplitSeq(text, "\n") {
 		s.Comment = append(s.Comment, "  "+line)
 	}
-	data, err := yaml.YAMLToJSON([]byte(text))
-	if err != nil {
-		return nil, fmt.Errorf("cannot encode the values of Cilium: %w", err)
-	}
-	chart := Chart{
-		Reference: reference, Release: s.Addon, Namespace: metav1.NamespaceSystem, Kubernetes: c.Kubernetes,
-		Values: values.Options{JSONValues: []string{string(data)}},
-	}
+	chart := Chart{Reference: reference, Release: s.Addon, Namespace: metav1.NamespaceSystem, Kubernetes: c.Kubernetes, Defaults: text}
 	return s, chart.Render(ctx, &s.Manifests)
 }
 

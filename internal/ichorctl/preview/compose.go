@@ -28,6 +28,7 @@ var future = time.Unix(1<<40, 0)
 func clusterFor(t *topology.TalosTopology) *v1alpha1.TalosCluster {
 	c := &v1alpha1.TalosCluster{Namespace: t.GetNamespace(), Name: t.GetName()}
 	c.Spec.ForProvider = roster.Cluster(t.Spec)
+	c.SetProviderConfigReference(t.Spec.ProviderConfigRef)
 	return c
 }
 

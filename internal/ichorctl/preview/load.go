@@ -49,6 +49,8 @@ type Files struct {
 	configMaps      map[string]ConfigMaps
 	configMapErrors map[types.NamespacedName]error
 	secrets         map[types.NamespacedName]*corev1.Secret
+	// objects holds all objects as they were written.
+	objects []*unstructured.Unstructured
 	// sources maps the kind, namespace and name of each object to its file.
 	sources map[string]string
 	input   yamlstream.Splitter
@@ -106,7 +108,7 @@ func (f *Files) addValue(ctx context.Context, file string, value any) error {
 	items, _ := value.([]any)
 	object, _ := value.(map[string]any)
 	u := &unstructured.Unstructured{Object: object}
-	switch {
+	switch f.keep(u); {
 	case u.IsList() && strings.HasSuffix(u.GetKind(), "List"):
 		items, _ = object["items"].([]any)
 	case u.GetAPIVersion() == "v1" && u.GetKind() == "ConfigMap":

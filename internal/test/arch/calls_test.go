@@ -103,6 +103,8 @@ var steps = []row{
 	{"k8s.io/kubectl/pkg/drain.Helper.EvictPod", []string{"internal/act.evict"}},
 	{"sigs.k8s.io/controller-runtime/pkg/client.Writer.Delete", []string{
 		"internal/kube/clusterlock.Locks.delete", "internal/controller/taloscluster.pkiStore.remove",
+		"internal/ichorctl/installation.Cluster.remove",                                             // No cluster exists.
+		"internal/ichorctl/handover.Handover.release", "internal/ichorctl/handover.Handover.finish", // The target has a copy.
 		"internal/ichorctl.Call.allowAndDelete",                     // The user has confirmed the machine name.
 		"internal/controller/taloscluster.credentialsJob.nextWrite", // It deletes only Secrets that the TalosCluster controls.
 	}},
@@ -170,15 +172,22 @@ var proofs = []row{
 // outside are the calls that change a machine, or give one back, and are not made by the Runner of internal/disruption. Whatever disturbs a
 // machine that runs belongs there.
 var outside = []row{
-	{"internal/act.Actor.Do", []string{"internal/disruption.Runner.executeStep"}},
+	{"internal/act.Actor.Do", []string{
+		"internal/disruption.Runner.executeStep",
+		"internal/ichorctl/workstation.Cluster.do", // A cluster without etcd has neither a Lease nor a provider.
+	}},
 	// Four calls need no lock because they disrupt nothing: the first configuration, image pulls, etcd snapshots and checkpoints.
 	{"internal/act.WriteCheckpoint", []string{"internal/controller/taloscluster.external.checkpointTask"}},
-	{"internal/act.Actor.FirstConfig", []string{"internal/controller/talosmachine.external.install", "internal/act.Actor.reinstall"}},
-	{"internal/act.CorrectFirstConfig", []string{"internal/controller/talosmachine.external.correctInstall"}},
+	{"internal/act.Actor.FirstConfig", []string{
+		"internal/controller/talosmachine.external.install", "internal/act.Actor.reinstall", "internal/ichorctl/workstation.Cluster.send",
+	}},
+	{"internal/act.CorrectFirstConfig", []string{
+		"internal/controller/talosmachine.external.correctInstall", "internal/ichorctl/workstation.Cluster.correct",
+	}},
 	{"internal/act.Actor.FetchImages", []string{"internal/controller/talosmachine.external.fetch"}},
 	{
 		"internal/act.Machine.Snapshot",
-		[]string{"internal/controller/talosoperation.storeSnapshot", "internal/controller/talosoperation.fetchDatabase"},
+		[]string{"internal/controller/talosoperation.storeSnapshot", "internal/etcdcopy.fetchDatabase"},
 	},
 	// This removal sends nothing to the machine.
 	{"internal/act.Actor.CompleteUntouched", []string{"internal/controller/talosmachine.removalWorkflow.FinishWithoutLock"}},
@@ -196,7 +205,7 @@ var counts = []row{
 		"internal/controller/taloscluster.credentialsJob.pendingWrites", // It lists the endpoints of a talosconfig.
 		"internal/ichorctl.Call.controlPlaneAddresses",                  // So does this one.
 		"internal/webhook.machineValidator.ValidateUpdate",              // It selects the preparations that can endanger quorum.
-		"internal/ichorctl.printTalosctl",                               // It selects the machine to bootstrap, and counts nothing.
+		"internal/ichorctl/workstation.Cluster.controlPlanes",           // It lists those of the files, which no other process changes.
 	}},
 	{"internal/survey.countApproved", []string{"internal/survey.CountApprovedControlPlanes", "internal/survey.Cache.ApprovedControlPlanes"}},
 	{"internal/survey.CountApprovedControlPlanes", []string{"internal/disruption.Locker.AcquireDisruptiveLock"}},

@@ -2,12 +2,9 @@ package arch
 
 import (
 	"go/ast"
-	"go/types"
 	"maps"
 	"slices"
 	"strconv"
-
-	"golang.org/x/tools/go/packages"
 )
 
 // A layer is one package, or a package and those below it: what of this module it may import, and what it must never
@@ -147,10 +144,9 @@ var layout = map[string]layer{
 	},
 	"internal/act": {
 		imports: []string{
-			"internal/talos/machineconfig",
-			"apis/phase", "apis/reasons", "apis/v1alpha1", "internal/decide/facts", "internal/decide/guard", "internal/decide/step",
-			"internal/decide/upgrade", "internal/decide/volume", "internal/eviction", "internal/kube/optimistic", "internal/spec",
-			"internal/talos", "internal/kube/manifest",
+			"apis/phase", "apis/reasons", "apis/v1alpha1", "internal/connect", "internal/decide/facts", "internal/decide/guard",
+			"internal/decide/step", "internal/decide/upgrade", "internal/decide/volume", "internal/eviction", "internal/kube/manifest",
+			"internal/kube/optimistic", "internal/spec", "internal/talos", "internal/talos/machineconfig",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -261,9 +257,9 @@ var layout = map[string]layer{
 	},
 	"internal/controller/talosoperation": {
 		imports: []string{
-			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/wiring", "internal/decide/etcd",
-			"internal/decide/facts", "internal/decide/guard", "internal/decide/operation", "internal/decide/rejoin",
-			"internal/decide/restore", "internal/decide/rotation", "internal/decide/step", "internal/decide/volume", "internal/disruption",
+			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/connect", "internal/controller/wiring", "internal/decide/facts",
+			"internal/decide/guard", "internal/decide/operation", "internal/decide/rejoin", "internal/decide/restore",
+			"internal/decide/rotation", "internal/decide/step", "internal/decide/volume", "internal/disruption", "internal/etcdcopy",
 			"internal/eviction", "internal/kube/clusterlock", "internal/kube/conditions", "internal/kube/optimistic",
 			"internal/kube/ratelimit", "internal/kube/requeue", "internal/kube/shard", "internal/migrate", "internal/snapshotstore",
 			"internal/spec", "internal/survey", "internal/talos", "internal/talos/pki",
@@ -537,16 +533,50 @@ var layout = map[string]layer{
 	// What people run themselves. It asks machines what they are, and changes nothing on one.
 	"internal/ichorctl": {
 		imports: []string{
-			"internal/decide/versionpath", "internal/ichorctl/rewrite", "internal/versions", "internal/addon", "internal/ichorctl/addonfile",
-			"internal/redact",
-			"internal/state",
-			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/agefile", "internal/compat", "internal/connect",
-			"internal/decide/facts", "internal/decide/guard", "internal/decide/operation", "internal/decide/removal",
-			"internal/decide/restore", "internal/decide/step", "internal/decide/volume", "internal/eviction", "internal/ichorctl/adopt",
-			"internal/ichorctl/preview", "internal/ichorctl/scaffold", "internal/ichorctl/support", "internal/ichorctl/ui",
-			"internal/ichorctl/view", "internal/kube/optimistic", "internal/snapshotstore", "internal/spec", "internal/survey",
-			"internal/talos", "internal/talos/address", "internal/talos/pki", "internal/topology/roster", "internal/version",
-			"internal/ichorctl/pins",
+			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/addon", "internal/agefile", "internal/compat",
+			"internal/connect", "internal/decide/facts", "internal/decide/guard", "internal/decide/operation", "internal/decide/removal",
+			"internal/decide/restore", "internal/decide/step", "internal/decide/versionpath", "internal/decide/volume",
+			"internal/eviction", "internal/ichorctl/addonfile", "internal/ichorctl/adopt", "internal/ichorctl/handover",
+			"internal/ichorctl/installation", "internal/ichorctl/pins", "internal/ichorctl/preview", "internal/ichorctl/progress",
+			"internal/ichorctl/rewrite", "internal/ichorctl/scaffold", "internal/ichorctl/support", "internal/ichorctl/ui",
+			"internal/ichorctl/view", "internal/ichorctl/workstation", "internal/kube/optimistic", "internal/redact", "internal/release",
+			"internal/snapshotstore", "internal/spec", "internal/state", "internal/survey", "internal/talos", "internal/talos/address",
+			"internal/talos/pki", "internal/topology/roster", "internal/version", "internal/versions",
+		},
+		never: both(noTalosAPI, noReconcile),
+	},
+	"cluster":          {never: both(noTalosAPI, noReconcile)},
+	"examples":         {never: both(noTalosAPI, noReconcile)},
+	"internal/release": {never: both(noTalosAPI, noReconcile)},
+	"internal/etcdcopy": {
+		imports: []string{
+			"internal/act", "internal/decide/etcd", "internal/decide/facts", "internal/decide/restore", "internal/snapshotstore",
+		},
+		never: both(noTalosAPI, noReconcile),
+	},
+	"internal/ichorctl/progress": {never: both(noTalosAPI, noReconcile)},
+	"internal/ichorctl/installation": {
+		imports: []string{
+			"apis/topology/v1alpha1", "apis/v1alpha1", "cluster", "examples", "internal/addon", "internal/ichorctl/addonfile",
+			"internal/ichorctl/progress", "internal/kube/manifest", "internal/release",
+		},
+		never: both(noTalosAPI, noReconcile),
+	},
+	"internal/ichorctl/handover": {
+		imports: []string{
+			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/addon", "internal/connect", "internal/ichorctl/progress",
+			"internal/kube/manifest",
+		},
+		never: both(noTalosAPI, noReconcile),
+	},
+	"internal/ichorctl/workstation": {
+		imports: []string{
+			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/addon", "internal/connect", "internal/decide/bootstrap",
+			"internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/identity",
+			"internal/decide/install", "internal/decide/machinepolicy", "internal/decide/rejoin", "internal/decide/restore",
+			"internal/decide/step", "internal/etcdcopy", "internal/ichorctl/progress", "internal/identify", "internal/imagefactory",
+			"internal/snapshotstore", "internal/spec", "internal/survey", "internal/survey/drift", "internal/talos",
+			"internal/talos/pki",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},
@@ -602,7 +632,7 @@ var layout = map[string]layer{
 	"internal/flags":             {never: both(noTalosAPI, noKubernetes)},
 
 	// Packages are made of files and of what the compiler makes of cmd/.
-	"internal/xpkg": {never: noTalosAPI},
+	"internal/xpkg": {imports: []string{"internal/release"}, never: noTalosAPI},
 	"cmd/xpkg":      {imports: []string{"internal/flags", "internal/xpkg"}, never: noTalosAPI},
 
 	// What tests of the product start it with.
@@ -724,48 +754,4 @@ func importPath(i *ast.ImportSpec) string {
 		return i.Path.Value // No path: nothing allows it.
 	}
 	return path
-}
-
-// pure are the packages of the standard library that decisions are made of. depguard has the same list and sees direct
-// imports only.
-var pure = []string{"cmp", "crypto/sha256", "errors", "fmt", "maps", "net/netip", "slices", "strings", "time"}
-
-// impureDecisions finds imports of decide other than decide itself, the phases and reasons, compat, and the pure packages.
-// A decision therefore cannot read a clock, a network or a log.
-func impureDecisions(t *tree) []problem {
-	const decide = module + "/internal/decide"
-	var found []problem
-	for _, p := range t.packages {
-		if !within(p.PkgPath, decide) {
-			continue
-		}
-		for _, syntax := range p.Syntax {
-			for _, i := range syntax.Imports {
-				path := importPath(i)
-				if slices.Contains(pure, path) || within(path, decide, module+"/apis/phase", module+"/apis/reasons", module+"/internal/compat") {
-					continue
-				}
-				found = append(found, t.problem(i.Pos(), "a decision imports %s", path))
-			}
-		}
-		found = append(found, t.impureUses(p)...)
-	}
-	return found
-}
-
-// impureUses finds what a decision uses of the pure packages that is not pure.
-func (t *tree) impureUses(p *packages.Package) []problem {
-	var found []problem
-	uses(p, func(id *ast.Ident, used types.Object, by string) {
-		f, ok := used.(*types.Func)
-		if !ok || f.Pkg() == nil || f.Signature().Recv() != nil {
-			return
-		}
-		switch f.Pkg().Path() + "." + f.Name() {
-		case "time.Now", "time.Since", "time.Until", "time.Sleep", "time.After", "time.AfterFunc", "time.NewTimer", "time.NewTicker", "time.Tick",
-			"fmt.Print", "fmt.Println", "fmt.Printf", "fmt.Scan", "fmt.Scanf", "fmt.Scanln":
-			found = append(found, t.problem(id.Pos(), "%s uses %s.%s: facts in, verdict out", by, f.Pkg().Path(), f.Name()))
-		}
-	})
-	return found
 }

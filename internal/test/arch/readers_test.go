@@ -14,16 +14,17 @@ const clientPackage = "sigs.k8s.io/controller-runtime/pkg/client"
 
 // cached are the functions that are given a cached reader, and why that is right.
 var cached = map[string]string{
-	"internal/survey.Surveyor.readCluster":       "only Cache.readObjects passes a cache, and its facts have the source Cache",
-	"internal/survey.Index":                      "it finds twins for status, and for a first judgement at admission",
-	"internal/webhook.newCacheOnlyValidator":     "what it refuses is judged again, and controllers look before they send anything",
-	"internal/survey.FromStatus":                 "people are told in advance what they would be told, and nothing is done",
-	"internal/ichorctl.Call.connector":           "the client of ichorctl has no cache",
-	"internal/ichorctl/view.Read":                "the result is only displayed, never used in a decision",
-	"internal/ichorctl/view.ReadSummary":         "the result is only displayed, never used in a decision",
-	"internal/ichorctl/view.ReadTopologies":      "the result is only displayed, never used in a decision",
-	"internal/controller/talosmachine/watch.New": "it tells which machines an event wakes, and each looks for itself",
-	"internal/ichorctl/view.Objects.ReadEvents":  "events are only displayed, never used in a decision",
+	"internal/survey.Surveyor.readCluster":             "only Cache.readObjects passes a cache, and its facts have the source Cache",
+	"internal/survey.Index":                            "it finds twins for status, and for a first judgement at admission",
+	"internal/webhook.newCacheOnlyValidator":           "what it refuses is judged again, and controllers look before they send anything",
+	"internal/survey.FromStatus":                       "people are told in advance what they would be told, and nothing is done",
+	"internal/ichorctl.Call.connector":                 "the client of ichorctl has no cache",
+	"internal/ichorctl/workstation.Cluster.SurveyWith": "the client of ichorctl has no cache",
+	"internal/ichorctl/view.Read":                      "the result is only displayed, never used in a decision",
+	"internal/ichorctl/view.ReadSummary":               "the result is only displayed, never used in a decision",
+	"internal/ichorctl/view.ReadTopologies":            "the result is only displayed, never used in a decision",
+	"internal/controller/talosmachine/watch.New":       "it tells which machines an event wakes, and each looks for itself",
+	"internal/ichorctl/view.Objects.ReadEvents":        "events are only displayed, never used in a decision",
 }
 
 // wrongReaders finds values that become a client.Reader in the product and do not come from GetAPIReader. The type is the

@@ -1,0 +1,130 @@
+package installation
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"strings"
+
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
+	"golang.org/x/mod/semver"
+	corev1 "k8s.io/api/core/v1"
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
+	apimeta "k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/internal/ichorctl/progress"
+	"github.com/maesh/provider-ichor/internal/kube/manifest"
+	"github.com/maesh/provider-ichor/internal/release"
+)
+
+// referenceOf returns the OCI reference of a package, and an empty string for any other object.
+func referenceOf(o *unstructured.Unstructured) string {
+	reference, _, _ := unstructured.NestedString(o.Object, "spec", "package")
+	return reference
+}
+
+// splitReference returns the repository and the tag of a package.
+func splitReference(o *unstructured.Unstructured) (repository, tag string) {
+	reference, _, _ := strings.Cut(referenceOf(o), "@")
+	registry, last := path.Split(reference)
+	name, tag, _ := strings.Cut(last, ":")
+	return registry + name, tag
+}
+
+// list returns no objects for a kind that the cluster does not serve.
+func (c *Cluster) list(ctx context.Context, kind schema.GroupVersionKind, in ...client.ListOption) ([]unstructured.Unstructured, error) {
+	l := &unstructured.UnstructuredList{}
+	l.SetGroupVersionKind(kind)
+	if err := c.Kube.List(ctx, l, in...); err != nil && !apimeta.IsNoMatchError(err) && !kerrors.IsNotFound(err) {
+		return nil, fmt.Errorf("cannot list the objects of the kind %s: %w", kind.Kind, err)
+	}
+	return l.Items, nil
+}
+
+// installed returns the packages of this provider under any name and from any registry, with the dependent ones first.
+func (c *Cluster) installed(ctx context.Context) (all []*unstructured.Unstructured, _ error) {
+	for _, of := range [][2]string{{"Configuration", release.Configuration}, {"Function", release.Function}, {"Provider", release.Provider}} {
+		packages, err := c.list(ctx, schema.GroupVersionKind{Group: packageGroup, Version: "v1", Kind: of[0]})
+		if err != nil {
+			return nil, err
+		}
+		for i := range packages {
+			if repository, _ := splitReference(&packages[i]); path.Base(repository) == of[1] {
+				all = append(all, &packages[i])
+			}
+		}
+	}
+	return all, nil
+}
+
+// checkPackages refuses a second copy of a package, which would make both unhealthy, and a downgrade that the user has not asked for.
+func (c *Cluster) checkPackages(ctx context.Context, o Options) error {
+	installed, err := c.installed(ctx)
+	for _, p := range installed {
+		repository, version := splitReference(p)
+		name := o.Packages.InstalledName(path.Base(repository))
+		if p.GetKind() == "Configuration" {
+			name = release.Configuration
+		}
+		switch {
+		case repository != o.Packages.Repository(path.Base(repository)):
+			return fmt.Errorf("%s comes from %s instead of %s. Add --registry=%[2]s, and --mirror to pull from elsewhere",
+				manifest.Name(p), path.Dir(repository), o.Packages.Registry)
+		case p.GetName() != name:
+			return fmt.Errorf("%s is not named %s, so this command would install it twice. Edit its spec.package instead", manifest.Name(p), name)
+		case !o.AllowsDowngrade && semver.Compare(version, o.Packages.Version) > 0:
+			return fmt.Errorf("%s has the newer version %s. Use a newer ichorctl, or downgrade with --package-version=%s",
+				manifest.Name(p), version, o.Packages.Version)
+		}
+	}
+	return err
+}
+
+// checkPackage returns a progress.Pending error until a package is healthy in its current version. It accepts any other object.
+func (c *Cluster) checkPackage(ctx context.Context, o *unstructured.Unstructured, namespace string) error {
+	if referenceOf(o) == "" {
+		return nil
+	}
+	var p struct {
+		Status struct {
+			xpv2.ConditionedStatus `json:",inline"`
+
+			CurrentIdentifier string `json:"currentIdentifier"`
+		} `json:"status"`
+	}
+	live, err := c.get(ctx, o)
+	if err = cmp.Or(err, runtime.DefaultUnstructuredConverter.FromUnstructured(live.Object, &p)); err != nil {
+		return progress.Retry(err)
+	}
+	for _, kind := range []xpv2.ConditionType{"Installed", "Healthy"} {
+		switch is := p.Status.GetCondition(kind); {
+		case is.ObservedGeneration < live.GetGeneration():
+			return progress.Pendingf("waiting for Crossplane to pull %s", referenceOf(o))
+		case is.Status != corev1.ConditionTrue:
+			return progress.Pending(cmp.Or(c.explainDeployments(ctx, namespace, o.GetName()), is.Message, "starting"))
+		}
+	}
+	if p.Status.CurrentIdentifier != referenceOf(o) {
+		return progress.Pendingf("%s has %s instead of %s", manifest.Name(o), referenceOf(live), referenceOf(o))
+	}
+	return nil
+}
+
+// checkKinds returns a progress.Pending error until the API server serves the kinds.
+func (c *Cluster) checkKinds(ctx context.Context, kinds []schema.GroupVersionKind) error {
+	for _, kind := range kinds {
+		l := &unstructured.UnstructuredList{}
+		l.SetGroupVersionKind(kind)
+		if err := c.Kube.List(ctx, l, client.Limit(1)); apimeta.IsNoMatchError(err) {
+			return progress.Pendingf("waiting for the kind %s", kind.Kind)
+		} else if err != nil {
+			return progress.Retry(err)
+		}
+	}
+	return nil
+}
