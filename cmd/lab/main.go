@@ -75,7 +75,7 @@ func run(ctx context.Context, bin string, args ...string) error {
 	timeout := app.Flag("timeout", "Time limit. 0 means no limit. The default depends on the command.").IsSetByUser(&hasTimeout).Duration()
 	var commands []command
 	for _, add := range []func(*kingpin.Application, string) command{
-		addTools, addDemo, addE2E, addJobs, addBench, addAsk, addSoak, addCrashSweep, addTalos,
+		addTools, addDemo, addE2E, addJobs, addUp, addBench, addAsk, addSoak, addCrashSweep, addTalos,
 	} {
 		commands = append(commands, add(app, bin))
 	}

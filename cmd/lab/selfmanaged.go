@@ -10,6 +10,9 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"time"
+
+	"github.com/alecthomas/kingpin/v2"
 
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lab/e2e"
@@ -41,6 +44,20 @@ func runSelfManaged(ctx context.Context, bin string, speed int) error {
 	}
 	runs.Wait()
 	return errors.Join(errs...)
+}
+
+func addUp(app *kingpin.Application, bin string) command {
+	c := app.Command("up", "Measure how much time ichorctl up adds, with the default intervals and machines at real speed.")
+	return command{clause: c, timeout: after(time.Hour), run: func(ctx context.Context) error {
+		l, err := lab.StartMachines(ctx, lab.Options{
+			Root: ".", Bin: bin, Machines: e2e.UpMachines, Subnet: netip.MustParsePrefix(exampleSubnet), Scale: 1, SharedAPIServer: true,
+			Logs: filepath.Join(".cache", "self-managed-logs", "up"), Out: os.Stdout,
+		})
+		if err != nil {
+			return err
+		}
+		return errors.Join(e2e.MeasureUp(ctx, l, os.Stdout), l.Stop())
+	}}
 }
 
 // A prefixWriter starts each line with a prefix. Each write must consist of whole lines.

@@ -31,8 +31,8 @@ const (
 	// Namespace of Crossplane and of everything that packages run.
 	Namespace = "crossplane-system"
 
-	// webhookService is the Service that the API server asks whether an object is in use.
-	webhookService = "crossplane-webhooks"
+	// webhookService is the Service that the API server asks whether an object is in use. That of the chart would lead to a pod.
+	webhookService = "crossplane-webhooks-local"
 
 	// initAttempts is how often core's initialization may fail. Each takes a second, and the second one usually succeeds.
 	initAttempts = 5
@@ -48,6 +48,9 @@ type Options struct {
 	// ChartRBAC runs Crossplane with the permissions of its default Helm installation, instead of as an administrator. It requires the
 	// controller that aggregates ClusterRoles.
 	ChartRBAC bool
+
+	// Registry is started with Crossplane if it is nil.
+	Registry *Registry
 
 	// Dir keeps logs, certificates, caches and what packages run.
 	Dir string
@@ -103,10 +106,12 @@ func Start(ctx context.Context, o Options) (_ *Crossplane, err error) {
 	if c.kube, err = newClient(o.Config); err != nil {
 		return nil, err
 	}
-	if c.Registry, err = startRegistry(); err != nil {
-		return nil, err
+	if c.Registry = o.Registry; c.Registry == nil {
+		if c.Registry, err = StartRegistry(); err != nil {
+			return nil, err
+		}
+		c.later(c.Registry.Stop)
 	}
-	c.later(c.Registry.stop)
 	if err := c.startCore(ctx, paths[tools.Crossplane.Name], source); err != nil {
 		return nil, err
 	}
@@ -254,11 +259,16 @@ func (c *Crossplane) startCore(ctx context.Context, binary, source string) error
 
 // prepareNamespace makes what Crossplane's chart makes before core runs.
 func (c *Crossplane) prepareNamespace(ctx context.Context) error {
+	version, err := tools.Version(tools.Crossplane)
+	if err != nil {
+		return err
+	}
 	meta := metav1.ObjectMeta{Namespace: Namespace, Name: "crossplane"}
 	for _, o := range []client.Object{
 		&corev1.Namespace{Name: Namespace},
 		&corev1.ServiceAccount{ObjectMeta: meta},
 		loopbackService(webhookService, "localhost"),
+		coreDeployment(version),
 	} {
 		if err := c.kube.Create(ctx, o); err != nil && !kerrors.IsAlreadyExists(err) {
 			return fmt.Errorf("cannot create the prerequisites of Crossplane: %w", err)

@@ -24,7 +24,8 @@ type Registry struct {
 // headerTimeout ends connections that never ask for anything.
 const headerTimeout = 10 * time.Second
 
-func startRegistry() (*Registry, error) {
+// StartRegistry starts a Registry. The caller must stop it.
+func StartRegistry() (*Registry, error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0") //nolint:noctx // a literal address takes no look-up
 	if err != nil {
 		return nil, fmt.Errorf("cannot start the registry: %w", err)
@@ -40,7 +41,8 @@ func startRegistry() (*Registry, error) {
 	return r, nil
 }
 
-func (r *Registry) stop() error {
+// Stop stops the Registry.
+func (r *Registry) Stop() error {
 	err := r.server.Close()
 	if ended := <-r.ended; !errors.Is(ended, http.ErrServerClosed) {
 		err = errors.Join(err, ended)

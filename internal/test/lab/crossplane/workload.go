@@ -1,6 +1,7 @@
 package crossplane
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,7 +63,7 @@ func (w *workload) endpoint() netip.AddrPort { return netip.AddrPortFrom(w.addre
 
 // prepare gives a revision all that a pod would find: certificates, a Service, an identity, the program and its environment.
 func (r *packageRuntime) prepare(ctx context.Context, rev pkgv1.PackageRevisionWithRuntime) (*workload, error) {
-	ref, err := name.ParseReference(rev.GetSource())
+	ref, err := name.ParseReference(cmp.Or(rev.GetResolvedSource(), rev.GetSource()))
 	if err != nil {
 		return nil, fmt.Errorf("cannot parse the package reference: %w", err)
 	}

@@ -71,7 +71,7 @@ func (e *E2E) runAddons(ctx context.Context) (err error) {
 		{Name: "Helm adopts the chart, and upgrades it", Run: a.handToHelm},
 		{Name: "a restore applies nothing again", Run: a.restore},
 		{Name: "an import applies nothing again", Run: func(ctx context.Context) error {
-			return sequence(ctx, a.handOver(a.awaitSize), a.checkNothingRepeated)
+			return sequence(ctx, func(ctx context.Context) error { return a.orphanAndImport(ctx, a.awaitSize) }, a.checkNothingRepeated)
 		}},
 		{Name: "a repair and a teardown do not wait for an add-on", Run: a.repairAndDelete},
 	}, e.out)

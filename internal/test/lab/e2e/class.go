@@ -54,6 +54,7 @@ type classRun struct {
 	monitor  *vm.Monitor
 	recorder *recorder
 	kills    killPlan
+	cleanups []func() error
 
 	// class returns the manifest of the class, and extraSpec holds further lines for the spec of the topology.
 	class     func(name, namespace, image string) string
@@ -146,6 +147,9 @@ func (c *classRun) start(ctx context.Context) (err error) {
 func (c *classRun) stop() {
 	if c.vms != nil {
 		c.vms.Stop()
+	}
+	for _, stop := range slices.Backward(c.cleanups) {
+		_ = stop() // The checks have ended.
 	}
 	if c.recorder != nil {
 		c.recorder.stop()

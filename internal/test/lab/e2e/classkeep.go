@@ -68,14 +68,10 @@ func (c *classRun) cancelRemoval(ctx context.Context) error {
 	return err
 }
 
-// importedSecret has the PKI after a handover.
+// importedSecret has the PKI for an import.
 const importedSecret = "handed-over"
 
-// handOver follows the manual. The same API server stands for the new management cluster, after all objects of the old one are gone.
-func (c *classRun) handOver(settle func(context.Context) error) func(context.Context) error {
-	return func(ctx context.Context) error { return c.orphanAndImport(ctx, settle) }
-}
-
+// orphanAndImport deletes all objects of the cluster, and creates it again from its keys, its VMs and its topology.
 func (c *classRun) orphanAndImport(ctx context.Context, settle func(context.Context) error) error {
 	from, err := c.lab.Fleet.LastCall(ctx)
 	objects, unlisted := c.quietKubectl(ctx, "get", "talosclusters,talosmachines", "-o=name")
@@ -122,7 +118,7 @@ func (c *classRun) orphanAndImport(ctx context.Context, settle func(context.Cont
 	return errors.Join(err, probe.Untouched(ctx, c.lab.Fleet, "", from))
 }
 
-// saveInfrastructure returns the VMs and the load balancer, with the fields that the manual keeps.
+// saveInfrastructure returns the VMs and the load balancer without their status.
 func (c *classRun) saveInfrastructure(ctx context.Context) (saved []client.Object, err error) {
 	for _, kind := range []string{"VirtualMachineList", "LoadBalancerList"} {
 		list := &unstructured.UnstructuredList{}

@@ -36,7 +36,7 @@ func (e *E2E) runDomains(ctx context.Context) error {
 		{Name: "a canceled removal keeps its VM", Run: c.cancelRemoval},
 		{Name: "a domain fails and returns: etcd keeps quorum, and the recovering worker is not deleted", Run: c.failDomain},
 		{Name: "a control plane VM is destroyed, and one edit replaces it", Run: c.replaceDestroyed},
-		{Name: "a handover keeps every VM, and changes no machine", Run: c.handOver(c.awaitSpread)},
+		{Name: "a handover to a second management cluster and back keeps every VM, and changes no machine", Run: c.handOver},
 		{Name: "the control planes stay spread after a template change", Run: c.changeSpreadTemplate},
 		{Name: "a new Talos version replaces the VMs, and upgrades none in place", Run: c.replaceForUpgrade},
 		{Name: "a VM that the API server refuses does not stop the status", Run: c.refuseVM},

@@ -69,6 +69,7 @@ func Machines(part Part) int {
 type E2E struct {
 	lab        *lab.Lab
 	crossplane *crossplane.Crossplane
+	packages   *crossplane.Registry
 	out        io.Writer
 	kube       client.Client
 
@@ -116,7 +117,7 @@ func Run(ctx context.Context, l *lab.Lab, o Options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Stop()) }()
-	e := &E2E{lab: l, crossplane: c, out: o.Out, kube: kube, secrets: probe.Secrets{}}
+	e := &E2E{lab: l, crossplane: c, packages: c.Registry, out: o.Out, kube: kube, secrets: probe.Secrets{}}
 	defer func() { err = errors.Join(err, e.stopFlux()) }()
 	states := truth.Start(ctx, l.Fleet, kube, func() bool { return false }) // Packages restart within the grace period.
 	defer states.Stop()

@@ -43,16 +43,12 @@ func TestManualInstallsOnlyReleaseFiles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, args := range commands {
-			for i, arg := range args {
-				if arg == "-f" && !strings.HasPrefix(args[i+1], "dist/") {
-					t.Errorf("kubectl %s: %s is not a release file", args[0], args[i+1])
-				}
-			}
+		if !slices.Contains(commands, "ichorctl install") || strings.Contains(strings.Join(commands, " "), " -f ") {
+			t.Errorf("%s has the commands %q, want ichorctl install and no file", heading, commands)
 		}
 	}
 	_, err = parseInstallCommands("# Install\n\n## Renamed\n\nkubectl get pkg\n", installHeading)
-	complains(t, err, "no kubectl commands")
+	complains(t, err, "no commands")
 }
 
 func TestParseGuide(t *testing.T) {

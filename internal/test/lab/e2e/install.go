@@ -85,8 +85,8 @@ func (e *E2E) installFrom(ctx context.Context, root, version, heading string) er
 	if err := e.buildRelease(ctx, root, version); err != nil {
 		return err
 	}
-	for _, args := range commands {
-		if _, err := e.run(ctx, e.workDir(), "", e.lab.Kubectl, args...); err != nil {
+	for _, command := range commands {
+		if _, err := e.shell(ctx, command); err != nil {
 			return err
 		}
 	}
@@ -104,18 +104,17 @@ func (e *E2E) installFrom(ctx context.Context, root, version, heading string) er
 	})
 }
 
-// parseInstallCommands returns the arguments of each kubectl command in a section of docs/install.md.
-func parseInstallCommands(manual, heading string) ([][]string, error) {
+// parseInstallCommands returns the kubectl and ichorctl commands in a section of docs/install.md.
+func parseInstallCommands(manual, heading string) (commands []string, _ error) {
 	_, section, _ := strings.Cut(manual, "\n"+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")
-	var commands [][]string
 	for line := range strings.Lines(section) {
-		if args, ok := strings.CutPrefix(strings.TrimSpace(line), "kubectl "); ok {
-			commands = append(commands, strings.Fields(args))
+		if line = strings.TrimSpace(line); strings.HasPrefix(line, "kubectl ") || strings.HasPrefix(line, "ichorctl ") {
+			commands = append(commands, line)
 		}
 	}
 	if len(commands) == 0 {
-		return nil, fmt.Errorf("docs/install.md has no kubectl commands under %q", heading)
+		return nil, fmt.Errorf("docs/install.md has no commands under %q", heading)
 	}
 	return commands, nil
 }

@@ -32,10 +32,8 @@ func (e *E2E) pipe(ctx context.Context, stdin string, args ...string) (string, e
 func (e *E2E) run(ctx context.Context, dir, stdin, program string, args ...string) (string, error) {
 	name := filepath.Base(program)
 	e.sayf("      $ %s %s\n", name, strings.Join(args, " "))
-	cmd := newCommand(ctx, program, args...)
-	cmd.Dir, cmd.Stdin = dir, strings.NewReader(stdin)
-	cmd.Env = append(cmd.Environ(), "KUBECONFIG="+e.lab.Kubeconfig, "PATH="+e.userPath()+string(filepath.ListSeparator)+os.Getenv("PATH"))
-	cmd.Env = append(cmd.Env, e.env...)
+	cmd := e.command(ctx, dir, program, args...)
+	cmd.Stdin = strings.NewReader(stdin)
 	text, err := cmd.CombinedOutput()
 	for line := range strings.Lines(string(text)) {
 		e.sayf("        %s\n", strings.TrimRight(line, "\n"))
@@ -44,6 +42,29 @@ func (e *E2E) run(ctx context.Context, dir, stdin, program string, args ...strin
 		return string(text), fmt.Errorf("cannot run %s %s: %w: %s", name, args[0], err, strings.TrimSpace(string(text)))
 	}
 	return string(text), nil
+}
+
+// command returns a command with the environment of the user.
+func (e *E2E) command(ctx context.Context, dir, program string, args ...string) *exec.Cmd {
+	cmd := newCommand(ctx, program, args...)
+	cmd.Dir = dir
+	cmd.Env = append(cmd.Environ(), "KUBECONFIG="+e.lab.Kubeconfig, "PATH="+e.userPath()+string(filepath.ListSeparator)+os.Getenv("PATH"))
+	cmd.Env = append(cmd.Env, e.env...)
+	return cmd
+}
+
+// shell runs a script in the user's working directory.
+func (e *E2E) shell(ctx context.Context, script string) (string, error) {
+	return e.run(ctx, e.workDir(), "", "bash", "-euo", "pipefail", "-c", script)
+}
+
+// fails requires that a script fails with these words.
+func (e *E2E) fails(ctx context.Context, script string, words ...string) error {
+	output, err := e.shell(ctx, script)
+	if err == nil {
+		return fmt.Errorf("the command has succeeded: %s", script)
+	}
+	return probe.ContainsAll(output, words...)
 }
 
 // interruptGrace is how long an interrupted command may take to exit.

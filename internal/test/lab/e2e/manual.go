@@ -29,7 +29,7 @@ func (e *E2E) followGettingStarted(ctx context.Context) error {
 }
 
 func (e *E2E) createGuideCluster(ctx context.Context) error {
-	steps, err := e.readGuide("getting-started.md", "Create the cluster")
+	steps, err := e.readGuide("getting-started.md", "Use a management cluster")
 	if err != nil {
 		return err
 	}

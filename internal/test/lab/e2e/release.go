@@ -17,7 +17,7 @@ var releasing sync.Mutex
 func (e *E2E) workDir() string { return filepath.Join(e.lab.Dir, "user") }
 
 // registry returns the registry and organization of the packages.
-func (e *E2E) registry() string { return e.crossplane.Registry.Address + "/" + organization }
+func (e *E2E) registry() string { return e.packages.Address + "/" + organization }
 
 // buildRelease runs make release in a source tree for the host platform, pushes the packages to the lab's registry, and extracts ichorctl.
 func (e *E2E) buildRelease(ctx context.Context, root, version string) error {

@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -32,57 +29,33 @@ kubectl create configmap after`, s.store.Endpoint, snapshotBucket))
 	return err
 }
 
-// restore loses a majority of the machines, and follows the manual. The snapshot has an older topology, which must not reach a machine.
+// restore loses a majority of the machines, and follows the manual. A survivor has the newest data. Without one, the snapshot has an
+// older topology, which must not reach a machine.
 func (s *selfManaged) restore(ctx context.Context) error {
 	steps, err := s.readGuide(selfManagedPage, "Restore the cluster")
 	if err != nil {
 		return err
 	}
-	steps[0].script = strings.Replace(steps[0].script, "https://s3.example.org", s.store.Endpoint, 1)
-	lost, err := s.loseQuorum(ctx)
-	if err != nil {
+	command := strings.Replace(strings.TrimSpace(steps[0].script), "https://s3.example.org", s.store.Endpoint, 1) + unattended
+	from, err := s.lab.Fleet.LastCall(ctx)
+	if err = errors.Join(err, s.loseQuorum(ctx)); err != nil {
 		return err
 	}
-	applies := func(command string) bool {
-		isLost := slices.ContainsFunc(lost, func(m lab.Machine) bool { return strings.Contains(command, " "+m.Address) })
-		if strings.Contains(command, "bootstrap") || strings.Contains(command, "kubeconfig") {
-			return true
-		}
-		return isLost == strings.Contains(command, "apply-config")
+	output, err := s.killAfterEachStep(ctx, command)
+	if err := errors.Join(err, matchOutput(output, steps[0].output)); err != nil {
+		return err
 	}
-	var from uint64
 	return sequence(ctx,
-		func(context.Context) error { return os.RemoveAll(filepath.Dir(s.lab.Kubeconfig)) },
-		func(ctx context.Context) error { return s.follow(ctx, steps[:1]) },
-		func(ctx context.Context) error { return s.runPrinted(ctx, steps[1], applies) },
-		func(ctx context.Context) (err error) { from, err = s.lab.Fleet.LastCall(ctx); return err },
-		func(ctx context.Context) error {
-			s.lab.Kubeconfig = filepath.Join(s.workDir(), "recovery", "kubeconfig") // The next step exports it.
-			return s.awaitOutdatedLeader(ctx)
-		},
-		func(ctx context.Context) error { return s.follow(ctx, steps[2:]) },
 		s.until("the provider has observed the restored cluster", s.isRestored),
 		func(ctx context.Context) error { return lab.Pause(ctx, 2*poll) },
-		func(ctx context.Context) error { return probe.Untouched(ctx, s.lab.Fleet, "", from) })
-}
-
-// awaitOutdatedLeader waits until the provider has run with the resources of the snapshot, so that only its hold protects the machines.
-func (s *selfManaged) awaitOutdatedLeader(ctx context.Context) error {
-	restored := time.Now()
-	err := s.await(ctx, "a provider replica leads", func(ctx context.Context) error {
-		if lease, err := s.leader(ctx); err != nil || lease.RenewTime.Time.Before(restored) {
-			return errors.Join(err, errors.New("the Lease is that of the snapshot"))
-		}
-		return nil
-	})
-	return errors.Join(err, lab.Pause(ctx, 2*poll))
+		func(ctx context.Context) error { return s.endsWithOneBootstrap(ctx, from) })
 }
 
 // loseQuorum replaces the hardware of a majority of the control planes, and updates the topology file as the manual describes.
-func (s *selfManaged) loseQuorum(ctx context.Context) ([]lab.Machine, error) {
+func (s *selfManaged) loseQuorum(ctx context.Context) error {
 	machines, err := s.lab.Fleet.Machines(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	lost := slices.DeleteFunc(machines, func(m lab.Machine) bool { return m.Stage == probe.StageMaintenance })[s.size/2:]
 	for _, m := range lost {
@@ -94,13 +67,13 @@ func (s *selfManaged) loseQuorum(ctx context.Context) ([]lab.Machine, error) {
 			"controlPlanes: {machines: [{name: %s, uuid: %q, install: {disk: /dev/sda, diskSelector: null}}]}",
 			strings.TrimPrefix(m.Hostname, guideCluster+"-"), added.UUID)))
 	}
-	return lost, err
+	return err
 }
 
-// isRestored requires the data of the snapshot, and a status that the provider has written for the current topology.
+// isRestored requires the newest data, and a status that the provider has written for the current topology.
 func (s *selfManaged) isRestored(ctx context.Context) error {
-	if s.object(ctx, "after", &corev1.ConfigMap{}) == nil {
-		return errors.New("an object that is newer than the snapshot exists")
+	if exists := s.object(ctx, "after", &corev1.ConfigMap{}) == nil; exists != (s.size > 1) {
+		return fmt.Errorf("the object that only a survivor had exists: %t", exists)
 	}
 	c := &v1alpha1.TalosCluster{}
 	if err := errors.Join(s.object(ctx, "before", &corev1.ConfigMap{}), s.object(ctx, guideCluster, c)); err != nil {

@@ -30,6 +30,9 @@ func (e *E2E) steps() []step {
 		short("a claim creates a cluster and becomes Ready", e.claimed),
 		short("the kubeconfig in the claim's Secret works, and every Node is Ready", e.nodesReady),
 		short("ichorctl from the release reports its version and the cluster status", e.checkReleasedCLI),
+		short("ichorctl uninstall refuses while a cluster exists", func(ctx context.Context) error {
+			return e.fails(ctx, "ichorctl uninstall --yes", "cannot uninstall the provider while")
+		}),
 		check("no managed resource of an idle cluster is written during five poll intervals", e.atRest),
 		check("no cluster secret appears in another object, a log or a metric", e.noSecrets),
 		check("a machine that is deleted from its list is kept unchanged, and the claim reports it", e.vanishes),
@@ -52,6 +55,7 @@ func (e *E2E) steps() []step {
 		check("an approved topology creates a cluster and its Secret, although one worker is not approved", e.topologyReady),
 		check("a topology that is deleted and re-created immediately waits for the teardown, then becomes Ready", e.createdAgain),
 		check("a topology has the same deletion protection, and can be deleted while it is invalid", e.topologyDeleted),
+		in(Short)("a repeated installation keeps an edit, uninstall leaves nothing, and a mirror serves the packages", e.reinstall),
 		recovery("the commands of the getting started guide create a cluster", e.createGuideCluster),
 		recovery("a control plane loses power, and the cluster names it", e.losePower),
 		recovery("after one edit from the manual, etcd has three healthy voters again", e.replaceFailed),

@@ -60,7 +60,7 @@ func ImageOptions(names []string) talosimage.Options {
 // Tools returns the programs that the named scenarios need in addition to the images.
 func Tools(names []string) []tools.Tool {
 	if slices.Contains(names, selfManagedName) {
-		return []tools.Tool{talosimage.Talosctl, tools.Crossplane}
+		return []tools.Tool{tools.Crossplane}
 	}
 	return nil
 }

@@ -4,34 +4,39 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
+	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
-	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lab/crossplane"
 	"github.com/maesh/provider-ichor/internal/test/lab/guest"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
-	"github.com/maesh/provider-ichor/internal/test/lab/talosimage"
-	"github.com/maesh/provider-ichor/internal/test/lab/tools"
 )
 
 const selfManagedName = "self-managed"
 
-// installScript installs the provider from a release, with one replica, because the emulated machine has one CPU.
-const installScript = `kubectl apply -f dist/runtimeconfig.yaml
-kubectl patch deploymentruntimeconfig provider-ichor --type=json \
-  -p '[{op: replace, path: /spec/deploymentTemplate/spec/replicas, value: 1}]'
-kubectl apply -f dist/provider.yaml -f dist/disruptionbudget.yaml`
+// upScript creates the cluster with ichorctl from a release. Crossplane runs on the host, because the emulated machine is too slow.
+const upScript = `make -s -C '%s' release release-push RELEASE_DIR=$PWD/dist VERSION=v0.1.0 REGISTRY=%s/ichor PLATFORMS=linux/amd64
+tar -xzf dist/ichorctl-*.tar.gz
+./ichorctl up -f topology.yaml -f config.yaml -o $KUBECONFIG --yes --timeout=40m --chart=chart --set replicas=0,rbacManager.replicas=0
+./ichorctl talosconfig -o user/talosconfig`
 
-// selfManaged creates a cluster of one machine with talosctl. Its kubelet then runs the released provider in the pod network, and the
+// oneReplica changes the provider's setting, because the emulated machine has one CPU.
+const oneReplica = `kubectl patch deploymentruntimeconfig provider-ichor --type=json \
+  -p '[{op: replace, path: /spec/deploymentTemplate/spec/replicas, value: 1}]'`
+
+// selfManaged creates a cluster of one machine with ichorctl up. Its kubelet then runs the released provider in the pod network, and the
 // provider reboots that machine.
 var selfManaged = scenario{
 	name: selfManagedName, profile: withPods, guests: make([]guest.Spec, 1), usesHostEtcd: true, checks: (*suite).selfManagedChecks,
@@ -39,21 +44,15 @@ var selfManaged = scenario{
 
 func (s *suite) selfManagedChecks() []probe.Check {
 	c, g := &selfManagedCluster{suite: s}, s.controlPlane()
-	s.files = filepath.Join(s.lab.Dir, "rendered")
+	s.files = filepath.Join(s.lab.Dir, "user")
 	var before revision
 	return []probe.Check{
 		s.firstBoot(),
+		{Name: "ichorctl up creates a cluster that manages itself", Run: c.up},
 		{
-			Name: "the talosctl commands that ichorctl render prints create a cluster",
-			Run:  steps(c.create, s.eventually(bootLimit, s.hasNodesOfGuests, s.onAll(isReady, bootedFromDisk), s.on(g, before.read))),
-		},
-		{
-			Name: "the released image runs in the pod network, in the Deployment that Crossplane generates, and its probes succeed",
-			Run:  steps(c.startCrossplane, c.install, s.eventually(bootLimit, c.hasReadyPod)),
-		},
-		{
-			Name: "the provider adopts the machine without a change, and reports that it runs inside",
-			Run: steps(s.eventually(bootLimit, c.adopt, s.reportsInSync, s.settled, c.isSelfManaged),
+			Name: "the released provider runs in the pod network, and takes over without a change",
+			Run: steps(s.eventually(bootLimit, s.hasNodesOfGuests, s.onAll(isReady, bootedFromDisk), s.on(g, before.read), c.hasReadyPod,
+				s.reportsInSync, s.settled, c.isSelfManaged, c.hasNoChange),
 				func(ctx context.Context) error { return s.pause(ctx, providerPoll) }, s.eventually(queryTimeout, s.on(g, before.isCurrent))),
 		},
 		{Name: "the webhook in the pod refuses the deletion of the machine", Run: s.eventually(queryTimeout, c.refusesDelete)},
@@ -71,77 +70,83 @@ func (s *suite) selfManagedChecks() []probe.Check {
 // A selfManagedCluster is the state that the checks of selfManaged share.
 type selfManagedCluster struct {
 	*suite
-
-	topology   *topology.TalosTopology
-	crossplane *crossplane.Crossplane
-	talosctl   string
 }
 
 // shell runs a script in the directory of the lab, with the kubeconfig of the guest's cluster.
-func (c *selfManagedCluster) shell(ctx context.Context, script string) (string, error) {
+func (c *selfManagedCluster) shell(ctx context.Context, script string, to io.Writer) error {
 	cmd := exec.CommandContext(ctx, "bash", "-ec", script)
-	path := []string{filepath.Dir(c.talosctl), filepath.Dir(c.artifacts.Kubectl), filepath.Dir(c.lab.Program("ichorctl")), os.Getenv("PATH")}
+	path := []string{filepath.Dir(c.artifacts.Kubectl), os.Getenv("PATH")}
 	cmd.Dir = c.lab.Dir
 	cmd.Env = append(cmd.Environ(), "PATH="+strings.Join(path, ":"), "KUBECONFIG="+filepath.Join(c.files, kubeconfigFile))
-	output, err := cmd.CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("cannot run %s: %w: %s", script, err, output)
-	}
-	return string(output), nil
+	cmd.Stdout, cmd.Stderr = to, to
+	return cmd.Run()
 }
 
-func (c *selfManagedCluster) create(ctx context.Context) error {
-	paths, err := tools.Ensure(ctx, c.out, talosimage.Talosctl)
+// query is like shell, but returns the output.
+func (c *selfManagedCluster) query(ctx context.Context, script string) (string, error) {
+	var output strings.Builder
+	if err := c.shell(ctx, script, &output); err != nil {
+		return "", fmt.Errorf("cannot run %s: %w: %s", script, err, output.String())
+	}
+	return output.String(), nil
+}
+
+func (c *selfManagedCluster) writeFiles(ctx context.Context) error {
+	t, err := c.initTopology(ctx, "--endpoint", endpoint)
+	if err = errors.Join(err, os.Mkdir(c.files, 0o700)); err != nil {
+		return err
+	}
+	config := c.newProviderConfig()
+	config.Spec.Snapshots = nil
+	config.SetGroupVersionKind(v1alpha1.SchemeGroupVersion.WithKind(v1alpha1.ClusterProviderConfigKind))
+	for name, object := range map[string]any{"topology.yaml": t, "config.yaml": config} {
+		manifest, marshalErr := yaml.Marshal(object)
+		err = errors.Join(err, marshalErr, os.WriteFile(filepath.Join(c.lab.Dir, name), manifest, 0o600))
+	}
+	return errors.Join(err, crossplane.WriteChart(ctx, filepath.Join(c.lab.Dir, "chart")))
+}
+
+func (c *selfManagedCluster) up(ctx context.Context) error {
+	root, rootErr := filepath.Abs(c.root)
+	registry, err := crossplane.StartRegistry()
 	if err != nil {
 		return err
 	}
-	c.talosctl = paths[talosimage.Talosctl.Name]
-	if c.topology, err = c.initTopology(ctx, "--endpoint", endpoint); err != nil {
+	c.cleanups = append(c.cleanups, registry.Stop)
+	c.network.Mirror(registry.Address)
+	if err := errors.Join(rootErr, c.writeFiles(ctx)); err != nil {
 		return err
 	}
-	spec := &c.topology.Spec
-	spec.SecretsRef = &v1alpha1.SecretsBundleReference{Name: "secrets", TalosVersion: spec.Versions.Talos}
-	manifest, err := yaml.Marshal(c.topology)
-	if err = errors.Join(err, os.WriteFile(filepath.Join(c.lab.Dir, "topology.yaml"), manifest, 0o600)); err != nil {
-		return err
-	}
-	output, err := c.shell(ctx, "ichorctl render -f topology.yaml --secrets secrets.yaml --generate-secrets -o "+filepath.Base(c.files))
-	probe.Printf(c.out, "%s", output)
-	for command := range strings.Lines(output) {
-		if err == nil && strings.HasPrefix(command, "talosctl ") {
-			err = c.await(ctx, bootLimit, func(ctx context.Context) error { _, err := c.shell(ctx, command); return err })
+	g, running := errgroup.WithContext(ctx)
+	g.Go(func() error { return c.shell(running, fmt.Sprintf(upScript, root, registry.Address), c.out) })
+	g.Go(func() error {
+		core, err := crossplane.StartAfterChart(running, filepath.Join(c.files, kubeconfigFile), crossplane.Options{
+			Dir: filepath.Join(c.lab.Dir, "inside"), ChartRBAC: true, HasKubelets: true, Registry: registry, Out: c.out,
+		})
+		if err != nil {
+			return err
 		}
+		c.cleanups = append(c.cleanups, core.Stop)
+		return lab.Poll(running, "the provider has one replica", bootLimit, 200*time.Millisecond, func(ctx context.Context) error {
+			_, err := c.query(ctx, oneReplica)
+			return err
+		})
+	})
+	if err := g.Wait(); err != nil {
+		return err
 	}
-	return err
-}
-
-// startCrossplane runs Crossplane on the host, because the emulated machine is too slow.
-func (c *selfManagedCluster) startCrossplane(ctx context.Context) error {
 	config, err := clientcmd.BuildConfigFromFlags("", filepath.Join(c.files, kubeconfigFile))
-	if err != nil {
-		return err
-	}
-	config.QPS = -1
-	if c.kube, err = probe.Client(config); err != nil {
-		return err
-	}
-	dir := filepath.Join(c.lab.Dir, "inside")
-	c.crossplane, err = crossplane.Start(ctx, crossplane.Options{Config: config, Dir: dir, ChartRBAC: true, HasKubelets: true, Out: c.out})
 	if err == nil {
-		c.cleanups = append(c.cleanups, c.crossplane.Stop)
-		c.network.Mirror(c.crossplane.Registry.Address)
+		config.QPS = -1
+		c.kube, err = probe.Client(config)
 	}
 	return err
 }
 
-func (c *selfManagedCluster) install(ctx context.Context) error {
-	root, err := filepath.Abs(c.root)
-	if err != nil {
-		return err
-	}
-	_, err = c.shell(ctx, fmt.Sprintf("make -s -C '%s' release release-push RELEASE_DIR=$PWD/dist VERSION=v0.1.0 REGISTRY=%s/ichor "+
-		"PLATFORMS=linux/amd64\n%s", root, c.crossplane.Registry.Address, installScript))
-	return err
+func (c *selfManagedCluster) hasNoChange(ctx context.Context) error {
+	m := &v1alpha1.TalosMachine{ObjectMeta: c.objectMeta(memberName(c.controlPlane()))}
+	err := c.kube.Get(ctx, client.ObjectKeyFromObject(m), m)
+	return errors.Join(err, expect("the change record", m.Annotations[v1alpha1.AnnotationChangeRecord], ""))
 }
 
 // hasReadyPod is met when a provider pod with an address of the pod network is Ready. It then prints the pods, with their restarts.
@@ -152,25 +157,13 @@ func (c *selfManagedCluster) hasReadyPod(ctx context.Context) error {
 	}
 	for i := range pods.Items {
 		if probe.Serves(&pods.Items[i]) && strings.HasPrefix(pods.Items[i].Status.PodIP, "10.244.") {
-			output, err := c.shell(ctx, "kubectl get pods -o wide --namespace "+crossplane.Namespace)
+			output, err := c.query(ctx, "kubectl get pods -o wide --namespace "+crossplane.Namespace)
 			probe.Printf(c.out, "%s", output)
 			return err
 		}
 	}
-	events, err := c.shell(ctx, "kubectl get events --namespace "+crossplane.Namespace+" --sort-by=lastTimestamp | tail -n 3")
+	events, err := c.query(ctx, "kubectl get events --namespace "+crossplane.Namespace+" --sort-by=lastTimestamp | tail -n 3")
 	return errors.Join(err, fmt.Errorf("no provider pod is Ready: %s", events))
-}
-
-// adopt can be repeated until the CRDs and the webhooks are served.
-func (c *selfManagedCluster) adopt(ctx context.Context) error {
-	bundle, err := os.ReadFile(filepath.Join(c.lab.Dir, "secrets.yaml"))
-	if err != nil {
-		return err
-	}
-	config := c.newProviderConfig()
-	config.Spec.Snapshots = nil
-	secret := &corev1.Secret{ObjectMeta: c.objectMeta("secrets"), Data: map[string][]byte{"secrets.yaml": bundle}}
-	return c.suite.create(ctx, append([]client.Object{secret, config}, c.compose(c.topology)...)...)
 }
 
 func (c *selfManagedCluster) isSelfManaged(ctx context.Context) error {

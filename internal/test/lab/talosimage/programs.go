@@ -19,9 +19,6 @@ type talosBuild struct {
 	machined, init, installer tools.Tool
 }
 
-// Talosctl is the client of the lab's default Talos version. It shares most of its compiled packages with machined.
-var Talosctl = talosProgram("cmd/talosctl", "about 3 minutes")
-
 var (
 	machined   = talosProgram("internal/app/machined", "about 13 minutes of CPU")
 	talosInit  = talosProgram("internal/app/init", "a few seconds")

@@ -52,11 +52,11 @@ type Options struct {
 
 // A Provider runs a simulated machine for each VirtualMachine, and a TCP proxy for each LoadBalancer.
 type Provider struct {
-	o       Options
-	client  dynamic.Interface
-	cancel  context.CancelFunc
-	factory dynamicinformer.DynamicSharedInformerFactory
-	workers sync.WaitGroup
+	o        Options
+	connect  func(*rest.Config) error
+	cancel   context.CancelFunc
+	clusters []managementCluster
+	workers  sync.WaitGroup
 
 	mu      sync.Mutex
 	next    netip.Addr
@@ -67,6 +67,11 @@ type Provider struct {
 	// orphans holds the infrastructure whose object was deleted without the policy Delete, by external name.
 	orphans map[string]external
 	failure error
+}
+
+type managementCluster struct {
+	client  dynamic.Interface
+	factory dynamicinformer.DynamicSharedInformerFactory
 }
 
 // An external is the infrastructure that one object represents.
@@ -82,31 +87,41 @@ type status struct{ address, uuid, failure string }
 
 // Start starts a Provider. The caller must stop it.
 func Start(ctx context.Context, o Options) (*Provider, error) {
-	client, err := dynamic.NewForConfig(o.Config)
-	if err != nil {
-		return nil, fmt.Errorf("cannot create a client: %w", err)
-	}
 	ctx, cancel := context.WithCancel(ctx)
-	p := &Provider{o: o, client: client, cancel: cancel, next: o.FirstAddress, orphans: map[string]external{}}
-	p.factory = dynamicinformer.NewDynamicSharedInformerFactory(client, 0)
-	err = errors.Join(
-		p.watch(ctx, VirtualMachines, func() external {
-			return &machine{p: p, due: time.Now().Add(minDelay + rand.N(maxDelay-minDelay))} //nolint:gosec // The delay is not a secret.
-		}),
-		p.watch(ctx, LoadBalancers, func() external { return &balancer{p: p, due: time.Now().Add(balancerDelay)} }),
-	)
-	if err != nil {
+	p := &Provider{o: o, cancel: cancel, next: o.FirstAddress, orphans: map[string]external{}}
+	p.connect = func(config *rest.Config) error { return p.watchCluster(ctx, config) }
+	if err := p.connect(o.Config); err != nil {
 		cancel()
 		return nil, err
 	}
-	p.factory.Start(ctx.Done())
 	return p, nil
+}
+
+// Connect lets another management cluster use the same infrastructure, until the Provider stops.
+func (p *Provider) Connect(config *rest.Config) error { return p.connect(config) }
+
+func (p *Provider) watchCluster(ctx context.Context, config *rest.Config) error {
+	client, err := dynamic.NewForConfig(config)
+	if err != nil {
+		return fmt.Errorf("cannot create a client: %w", err)
+	}
+	c := managementCluster{client, dynamicinformer.NewDynamicSharedInformerFactory(client, 0)}
+	p.clusters = append(p.clusters, c)
+	defer c.factory.Start(ctx.Done())
+	return errors.Join(
+		p.watch(ctx, c, VirtualMachines, func() external {
+			return &machine{p: p, due: time.Now().Add(minDelay + rand.N(maxDelay-minDelay))} //nolint:gosec // The delay is not a secret.
+		}),
+		p.watch(ctx, c, LoadBalancers, func() external { return &balancer{p: p, due: time.Now().Add(balancerDelay)} }),
+	)
 }
 
 // Stop stops the controllers and the load balancers. The machines keep running.
 func (p *Provider) Stop() {
 	p.cancel()
-	p.factory.Shutdown()
+	for _, c := range p.clusters {
+		c.factory.Shutdown()
+	}
 	p.workers.Wait()
 	for _, e := range p.orphans {
 		e.close()
@@ -167,17 +182,14 @@ func (p *Provider) allocateAddress() netip.Addr {
 }
 
 // watch starts one worker for each object of a resource, so that a slow operation does not delay the other objects.
-func (p *Provider) watch(ctx context.Context, resource schema.GroupVersionResource, create func() external) error {
-	informer := p.factory.ForResource(resource).Informer()
+func (p *Provider) watch(ctx context.Context, c managementCluster, resource schema.GroupVersionResource, create func() external) error {
+	informer := c.factory.ForResource(resource).Informer()
 	_, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(added any) {
 		o, ok := added.(*unstructured.Unstructured)
 		if !ok {
 			return
 		}
-		w := &worker{p: p, api: p.client.Resource(resource).Namespace(o.GetNamespace()), external: p.swapOrphan(o, nil)}
-		if w.external == nil {
-			w.external = create()
-		}
+		w := &worker{p: p, api: c.client.Resource(resource).Namespace(o.GetNamespace()), create: create}
 		p.workers.Go(func() {
 			if err := w.run(ctx, informer.GetStore(), o); err != nil && ctx.Err() == nil {
 				p.mu.Lock()
@@ -191,8 +203,10 @@ func (p *Provider) watch(ctx context.Context, resource schema.GroupVersionResour
 
 // A worker reconciles one object.
 type worker struct {
-	p        *Provider
-	api      dynamic.ResourceInterface
+	p      *Provider
+	api    dynamic.ResourceInterface
+	create func() external
+	// external is nil until the object is first reconciled.
 	external external
 	reported *status
 	// released is true once the infrastructure is destroyed or orphaned.
@@ -202,7 +216,7 @@ type worker struct {
 // run reconciles the object until it is gone.
 func (w *worker) run(ctx context.Context, store cache.Store, first *unstructured.Unstructured) error {
 	defer func() {
-		if !w.orphaned {
+		if w.external != nil && !w.orphaned {
 			w.external.close()
 		}
 	}()
@@ -212,13 +226,25 @@ func (w *worker) run(ctx context.Context, store cache.Store, first *unstructured
 		if !exists || o.GetUID() != first.GetUID() {
 			return nil
 		}
-		if err := w.reconcile(ctx, o.DeepCopy()); err != nil && !kerrors.IsConflict(err) && !kerrors.IsNotFound(err) {
+		if err := w.reconcileUnlessPaused(ctx, o.DeepCopy()); err != nil && !kerrors.IsConflict(err) && !kerrors.IsNotFound(err) {
 			return err
 		}
 		if err := lab.Pause(ctx, syncInterval); err != nil {
 			return err
 		}
 	}
+}
+
+func (w *worker) reconcileUnlessPaused(ctx context.Context, o *unstructured.Unstructured) error {
+	if meta.IsPaused(o) {
+		return nil
+	}
+	if w.external == nil {
+		if w.external = w.p.swapOrphan(o, nil); w.external == nil {
+			w.external = w.create()
+		}
+	}
+	return w.reconcile(ctx, o)
 }
 
 func (w *worker) reconcile(ctx context.Context, o *unstructured.Unstructured) error {
