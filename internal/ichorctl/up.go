@@ -6,14 +6,18 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -205,13 +209,20 @@ func (c *Call) handToProvider(ctx context.Context, l *localCluster, o installati
 	err = l.Log.Await(ctx, "files", func(ctx context.Context) error {
 		return progress.Retry(cmp.Or(target.Create(ctx, keys...), target.Replace(ctx, builtIn...)))
 	})
-	if err == nil {
-		err = target.Install(ctx, o)
+	if err == nil { // The API server of a new cluster can fail for a moment, when etcd elects a leader or the virtual IP moves.
+		err = retry.OnError(wait.Backoff{Steps: 10, Duration: 3 * time.Second},
+			func(err error) bool { return ctx.Err() == nil && isOutage(err) }, func() error { return target.Install(ctx, o) })
 	}
 	if err != nil {
 		return err
 	}
 	return l.Log.Await(ctx, "files", func(ctx context.Context) error { return retryUnlessDenied(target.Replace(ctx, own...)) })
+}
+
+func isOutage(err error) bool {
+	_, isTransport := errors.AsType[*url.Error](err)
+	status, isStatus := errors.AsType[*kerrors.StatusError](err)
+	return isTransport || (isStatus && status.Status().Code >= http.StatusInternalServerError)
 }
 
 // keySecrets returns the PKI Secret, and the Secret of secretsRef unless the files have it.

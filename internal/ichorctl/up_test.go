@@ -96,7 +96,8 @@ func TestUpAndRecover(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Chdir(t.TempDir())
-	topology := runUntil(t, "", "init prod --control-planes=3 --machines=127.83.24.11-127.83.24.13 --endpoint=https://127.83.24.10:6443", "spec:")
+	topology := runUntil(t, "",
+		"init prod --control-planes=3 --machines=127.83.24.11-127.83.24.13 --endpoint=https://127.83.24.10:6443", "spec:")
 	writeTestFiles(t, map[string]string{
 		"prod.yaml": topology, "other.yaml": string(otherKeys), "cut.yaml": string(otherKeys[:200]), "store/.keep": "",
 		"chart/Chart.yaml": "{apiVersion: v2, name: crossplane, version: 2.4.3}",

@@ -22,6 +22,9 @@ const prefix = "ichor:"
 // Value returns the form of a checkpoint on a machine. It names the cluster, because META survives a reset.
 func Value(f facts.Cluster, at int64) string { return fmt.Sprint(prefix, f.ID, ":", at) }
 
+// IsOf reports whether a value on a machine is a checkpoint of the cluster with an ID.
+func IsOf(clusterID, value string) bool { return strings.HasPrefix(value, prefix+clusterID+":") }
+
 // storedOn returns the checkpoint of a machine. It is zero for that of another cluster, and negative if the key has data of a user.
 func storedOn(f facts.Cluster, m facts.Machine) (at int64, known bool) {
 	live, _ := m.Live.Get()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/maesh/provider-ichor/internal/act"
 	"github.com/maesh/provider-ichor/internal/decide/bootstrap"
+	"github.com/maesh/provider-ichor/internal/decide/checkpoint"
 	"github.com/maesh/provider-ichor/internal/decide/etcd"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/install"
@@ -235,11 +236,11 @@ func (s *start) resume(ctx context.Context, f facts.Cluster) error {
 	return progress.Pending("waiting, in case an earlier run has already requested the bootstrap")
 }
 
-// WasManaged reports whether a provider has ever stored a checkpoint on a control plane.
+// WasManaged reports whether a provider has ever stored a checkpoint of this cluster on a control plane.
 func (c *Cluster) WasManaged(ctx context.Context) (bool, error) {
 	for _, id := range c.controlPlanes() {
-		checkpoint, err := c.clients.Access.Machine(c.machine(id).Spec.ForProvider.Address).Checkpoint(ctx)
-		if checkpoint != "" || err != nil {
+		value, err := c.clients.Access.Machine(c.machine(id).Spec.ForProvider.Address).Checkpoint(ctx)
+		if err != nil || checkpoint.IsOf(c.Bundle.ClusterID(), value) {
 			return err == nil, retryIfBooting(err)
 		}
 	}
