@@ -572,11 +572,11 @@ var layout = map[string]layer{
 	"internal/ichorctl/workstation": {
 		imports: []string{
 			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/addon", "internal/connect", "internal/decide/bootstrap",
-			"internal/decide/etcd", "internal/decide/facts", "internal/decide/guard", "internal/decide/identity",
-			"internal/decide/install", "internal/decide/machinepolicy", "internal/decide/rejoin", "internal/decide/restore",
-			"internal/decide/step", "internal/etcdcopy", "internal/ichorctl/progress", "internal/identify", "internal/imagefactory",
-			"internal/snapshotstore", "internal/spec", "internal/survey", "internal/survey/drift", "internal/talos",
-			"internal/talos/pki",
+			"internal/decide/checkpoint", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard",
+			"internal/decide/identity", "internal/decide/install", "internal/decide/machinepolicy", "internal/decide/rejoin",
+			"internal/decide/restore", "internal/decide/step", "internal/etcdcopy", "internal/ichorctl/progress", "internal/identify",
+			"internal/imagefactory", "internal/snapshotstore", "internal/spec", "internal/survey", "internal/survey/drift",
+			"internal/talos", "internal/talos/pki",
 		},
 		never: both(noTalosAPI, noReconcile),
 	},

@@ -20,8 +20,8 @@ const maxRuns = 150
 // stepOfLine matches the subject and the first words of a line of progress.
 var stepOfLine = regexp.MustCompile(`^\d\d:\d\d:\d\d +(\S+(?: +[A-Za-z]+){1,4})`)
 
-// killAfterEachStep runs a command until a run ends without a kill, and returns all output. It kills the command when that prints a step for the
-// first time, and when a machine has responded to a new kind of mutating call.
+// killAfterEachStep runs a command until a run ends without a kill, and returns all output. It kills the command when that prints a step
+// for the first time, and when a machine has responded to a new kind of mutating call.
 func (e *E2E) killAfterEachStep(ctx context.Context, command string) (string, error) {
 	var output strings.Builder
 	seen := map[string]bool{}
