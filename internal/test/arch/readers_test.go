@@ -12,6 +12,9 @@ import (
 
 const clientPackage = "sigs.k8s.io/controller-runtime/pkg/client"
 
+// workstationStore is the only copy of the objects of a command that runs without a management cluster, so it cannot lag.
+const workstationStore = "*" + module + "/internal/ichorctl/workstation.memory"
+
 // cached are the functions that are given a cached reader, and why that is right.
 var cached = map[string]string{
 	"internal/survey.Surveyor.readCluster":             "only Cache.readObjects passes a cache, and its facts have the source Cache",
@@ -170,7 +173,7 @@ func (c *readers) enclosing(stack []ast.Node) *types.Signature {
 // convert is what happens to an expression where a value of type to is wanted.
 func (c *readers) convert(to types.Type, e ast.Expr) {
 	from := c.pkg.TypesInfo.TypeOf(e)
-	if !isReader(to) || from == nil || isReader(from) || c.pkg.TypesInfo.Types[e].IsNil() {
+	if !isReader(to) || from == nil || isReader(from) || from.String() == workstationStore || c.pkg.TypesInfo.Types[e].IsNil() {
 		return
 	}
 	c.found = append(c.found, c.tree.problem(e.Pos(), "a %s becomes a client.Reader: only GetAPIReader gives one that is not cached", from))

@@ -48,6 +48,7 @@ var referenceNames = map[string]*regexp.Regexp{
 
 // removedNames lists the names of the latest release that were removed. The changelog has an upgrade step for each.
 var removedNames = map[string][]string{
+	"ichorctl.md":       {"ichorctl render --recover-from"},
 	"provider-flags.md": {"provider --watch-namespace-shard", "provider PROVIDER_ICHOR_WATCH_NAMESPACE_SHARD`"},
 }
 
