@@ -32,8 +32,8 @@ func storedOn(f facts.Cluster, m facts.Machine) (at int64, known bool) {
 	if value != "" && !strings.HasPrefix(value, prefix) {
 		return -1, known
 	}
-	if number, isOwn := strings.CutPrefix(value, prefix+f.ID+":"); isOwn {
-		_, _ = fmt.Sscan(number, &at) // An invalid number is overwritten.
+	if IsOf(f.ID, value) {
+		_, _ = fmt.Sscan(value[len(prefix+f.ID+":"):], &at) // An invalid number is overwritten.
 	}
 	return at, known
 }
