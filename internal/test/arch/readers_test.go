@@ -18,9 +18,9 @@ const workstationStore = "*" + module + "/internal/ichorctl/workstation.memory"
 // cached are the functions that are given a cached reader, and why that is right.
 var cached = map[string]string{
 	"internal/survey.Surveyor.readCluster":             "only Cache.readObjects passes a cache, and its facts have the source Cache",
-	"internal/survey.Index":                            "it finds twins for status, and for a first judgement at admission",
-	"internal/webhook.newCacheOnlyValidator":           "what it refuses is judged again, and controllers look before they send anything",
-	"internal/survey.FromStatus":                       "people are told in advance what they would be told, and nothing is done",
+	"internal/survey.Index":                            "it finds duplicate machines for the status and the first admission check",
+	"internal/webhook.newCacheOnlyValidator":           "a refusal is checked again, and controllers read before each call",
+	"internal/survey.FromStatus":                       "the result is only a preview, and causes no action",
 	"internal/ichorctl.Call.connector":                 "the client of ichorctl has no cache",
 	"internal/ichorctl/workstation.Cluster.SurveyWith": "the client of ichorctl has no cache",
 	"internal/ichorctl/view.Read":                      "the result is only displayed, never used in a decision",
