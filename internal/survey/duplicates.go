@@ -53,7 +53,7 @@ func byVersion(a, b *v1alpha1.TalosMachine) int {
 
 // foreignClaimants returns the cached TalosMachines of other namespaces that may have one of the claim keys.
 func (s *Surveyor) foreignClaimants(ctx context.Context, namespace string, keys []string) ([]*v1alpha1.TalosMachine, error) {
-	if len(keys) == 0 {
+	if len(keys) == 0 || s.cache.reader == nil {
 		return nil, nil
 	}
 	found, err := s.cache.reader.Find(ctx, keys...)
