@@ -121,7 +121,8 @@ func sharedBy(source tree, namespace string) (all []input) {
 	return all
 }
 
-// checkShared compares only classes, because another template would replace the VMs. Both are read after their defaults are applied.
+// checkShared compares classes, because another template would replace the VMs. Both are read after their defaults are applied. A
+// provider config may have other values, but must not lack a safeguard.
 func (h *Handover) checkShared(ctx context.Context, in input) error {
 	original, sourceErr := get(ctx, h.From, v1alpha1.SchemeGroupVersion.String(), in.kind, in.key)
 	copied, targetErr := get(ctx, h.To, v1alpha1.SchemeGroupVersion.String(), in.kind, in.key)
@@ -133,5 +134,15 @@ func (h *Handover) checkShared(ctx context.Context, in input) error {
 	case in.kind == v1alpha1.TalosMachineClassKind && !hasEqual(original, copied, "spec"):
 		return fmt.Errorf("the %s differs in the target, which could replace VMs. Give it the same spec", manifest.Name(original))
 	}
+	for _, field := range []string{"snapshots", "machinePolicy", "snapshotPolicy"} {
+		if hasSetting(original, field) && !hasSetting(copied, field) {
+			return fmt.Errorf("the %s lacks spec.%s in the target. Set it there", manifest.Name(original), field)
+		}
+	}
 	return nil
+}
+
+func hasSetting(o object, field string) bool {
+	value, _, _ := unstructured.NestedMap(o.Object, "spec", field)
+	return len(value) > 0
 }

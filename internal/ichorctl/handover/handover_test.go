@@ -124,6 +124,22 @@ func TestContinuesAfterEachWrite(t *testing.T) {
 	}
 }
 
+func TestWaitsForWorkThatStartsDuringThePrompt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		budget := 100
+		h, c := newHandover(t, original, providerConfig, &budget), parse(t, original)[3].(object)
+		h.Confirm = func(ctx context.Context, _ []string) error {
+			return annotate(ctx, h.From, c, "ichor.maesh.dev/rotation", "a")
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		err := h.Run(ctx)
+		if left, _ := getCopy(t.Context(), h.From, c); !strings.Contains(fmt.Sprint(err), "in progress") || left == nil || isFrozen(left) {
+			t.Errorf("got %v, and the source has %v", err, left)
+		}
+	})
+}
+
 func TestRefusals(t *testing.T) {
 	topology := func(vm string) string {
 		return original + "\n{apiVersion: topology.ichor.maesh.dev/v1alpha1, kind: TalosTopology, metadata: {name: prod, namespace: a}, spec: " +
@@ -133,11 +149,14 @@ func TestRefusals(t *testing.T) {
 	}
 	class := "{" + group + "kind: TalosMachineClass, metadata: {name: c}, spec: {a: other}}"
 	for want, c := range map[string]struct{ source, target string }{
-		"neither management cluster":             {providerConfig, providerConfig},
-		"the same management cluster":            {original, original},
-		"already has TalosCluster a/prod":        {original, strings.Replace(original, "u1", "u3", 1)},
-		"come from another source":               {providerConfig, strings.Replace(original, "{a: b}", "{ichor.maesh.dev/handover: other/u1}", 1)},
-		"lacks the ClusterProviderConfig":        {original, patchSecret},
+		"neither management cluster":      {providerConfig, providerConfig},
+		"the same management cluster":     {original, original},
+		"already has TalosCluster a/prod": {original, strings.Replace(original, "u1", "u3", 1)},
+		"come from another source":        {providerConfig, strings.Replace(original, "{a: b}", "{ichor.maesh.dev/handover: other/u1}", 1)},
+		"lacks the ClusterProviderConfig": {original, patchSecret},
+		"lacks spec.snapshots in the target": {
+			strings.Replace(original, "{name: default}}", "{name: default}, spec: {snapshots: {directory: /a}}}", 1), providerConfig,
+		},
 		"has another Secret a/patch":             {original, providerConfig + "\n" + strings.Replace(patchSecret, "cA==", "cQ==", 1)},
 		"is paused or being deleted":             {strings.Replace(original, "{a: b}", "{crossplane.io/paused: 'true'}", 1), providerConfig},
 		"a rotation or a removal in progress":    {strings.Replace(original, "{a: b}", "{ichor.maesh.dev/rotation: a}", 1), providerConfig},

@@ -102,6 +102,11 @@ func (h *Handover) freeze(ctx context.Context, source tree) error {
 	if len(active) == 0 {
 		return nil
 	}
+	if !slices.ContainsFunc(source, isFrozen) { // Work may have started while the user was reading the plan.
+		if err := h.checkSource(ctx, source); err != nil {
+			return err
+		}
+	}
 	if err := h.copy(ctx, source); err != nil {
 		return err
 	}
