@@ -54,7 +54,7 @@ func (c *Call) newInstallCommand() *cobra.Command {
 		Long: "Install or upgrade Crossplane and the three packages in the cluster of your kubeconfig, and wait until they work.\n\n" +
 			"The command leaves a Crossplane from another tool alone, and only checks its version. It keeps the values of the chart, and\n" +
 			"your edits of the installed objects. It is safe to repeat. The default ClusterProviderConfig lets drains delete emptyDir data.\n\n" +
-			"With --export, it writes the same objects into a directory as a Kustomization, and contacts no cluster.",
+			"With --export, it writes the objects except that config into a directory as a Kustomization, and contacts no cluster.",
 		Example: fmt.Sprintf("  %[1]s install\n  %[1]s install --mirror mirror.example.org/ichor --pull-secret mirror --chart crossplane.tgz\n"+
 			"  %[1]s install --export infrastructure/ichor", c.Name),
 		Args: cobra.NoArgs, ValidArgsFunction: cobra.NoFileCompletions,
@@ -79,7 +79,8 @@ func (c *Call) install(ctx context.Context, o installation.Options, dir string) 
 		if err := o.Export(ctx, dir); err != nil {
 			return err
 		}
-		fmt.Fprintf(c.Out, "wrote the manifests of %s to %s\n", o.Packages.Version, dir)
+		fmt.Fprintf(c.Out, "wrote the manifests of %s to %s. Add the ClusterProviderConfig default to your clusters' files\n",
+			o.Packages.Version, dir)
 		return nil
 	}
 	target, err := c.openInstallation(c.newLog())

@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/client-go/tools/clientcmd"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/agefile"
@@ -51,8 +52,6 @@ type localCluster struct {
 	manifests *preview.Files
 	// keysSource describes where the keys are stored.
 	keysSource string
-	// isConfirmed is true once the user has accepted a plan.
-	isConfirmed bool
 }
 
 // loadLocal reads and validates the files of one cluster, and its keys. If the keys do not exist, it generates them in memory.
@@ -94,12 +93,15 @@ func (l *localCluster) loadKeys(talosVersion string) (err error) {
 	l.keysSource = l.flags.secrets
 	l.Bundle, err = readBundle(l.flags.secrets, l.flags.identity)
 	_, statErr := os.Lstat(l.flags.secrets)
+	ref := l.Cluster.Spec.ForProvider.SecretsRef
 	switch source, key := l.keysSecret(); {
 	case err != nil && !errors.Is(statErr, fs.ErrNotExist):
 		return err
 	case source != nil:
 		l.keysSource = "the Secret " + source.Name + " in the files"
 		l.Bundle, err = keysIn(source, key, l.Bundle)
+	case err != nil && ref != nil && l.manifests.HasSecret(client.ObjectKey{Namespace: l.Cluster.GetNamespace(), Name: ref.Name}):
+		return fmt.Errorf("the keys in the Secret %s are encrypted. Decrypt that file, or specify the same keys with --secrets", ref.Name)
 	case err != nil:
 		l.HasNewKeys = true
 		l.Bundle, err = pki.NewBundle(l.Cluster.DesiredVersions().Talos)
@@ -171,9 +173,7 @@ func (l *localCluster) checkKubeconfig() error {
 
 // confirmLocal asks before the first change.
 func (c *Call) confirmLocal(ctx context.Context, l *localCluster, plan []string) error {
-	err := c.confirmPlan(ctx, l.Cluster.GetName(), plan, l.flags.yes, "This cannot be undone. Continue?")
-	l.isConfirmed = err == nil
-	return err
+	return c.confirmPlan(ctx, l.Cluster.GetName(), plan, l.flags.yes, "This cannot be undone. Continue?")
 }
 
 // useCluster writes a kubeconfig that is valid for a day, and makes its cluster the management cluster of this call.

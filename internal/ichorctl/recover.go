@@ -73,8 +73,8 @@ func (c *Call) recover(ctx context.Context, l *localCluster, from string, reques
 		return err
 	}
 	api, err := machines.API()
-	if err = cmp.Or(err, c.useCluster(l)); err == nil {
-		err = l.Log.Await(ctx, "kubernetes", api.Ready)
+	if err == nil {
+		err = c.awaitAPI(ctx, l, api)
 	}
 	if err != nil {
 		return err

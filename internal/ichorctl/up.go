@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"os"
 	"slices"
 	"time"
@@ -31,6 +30,7 @@ import (
 func (c *Call) newUpCommand() *cobra.Command {
 	var f localFlags
 	var packages installFlags
+	assumesNoSnapshots := false
 	cmd := &cobra.Command{
 		Use:   "up -f FILE [cluster]",
 		Short: "Create a cluster that manages itself",
@@ -51,11 +51,14 @@ func (c *Call) newUpCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			l.AssumesNoSnapshots = assumesNoSnapshots
 			return c.up(ctx, l, o)
 		},
 	}
 	f.add(cmd)
 	packages.add(cmd)
+	cmd.Flags().BoolVar(&assumesNoSnapshots, "assume-no-snapshots", false,
+		"Start an empty etcd with existing keys, although the snapshot store in the files cannot be read")
 	return cmd
 }
 
@@ -111,7 +114,7 @@ func (c *Call) checkUnmanaged(ctx context.Context, l *localCluster) error {
 
 // checkTakeover keeps a second provider out of a running cluster. The PKI Secret shows that an earlier run has passed this check.
 func (c *Call) checkTakeover(ctx context.Context, l *localCluster, machines *workstation.Cluster) error {
-	if err := c.checkUnmanaged(ctx, l); err != nil || l.isConfirmed {
+	if err := c.checkUnmanaged(ctx, l); err != nil {
 		return err
 	}
 	key := client.ObjectKey{Namespace: l.Cluster.GetNamespace(), Name: connect.PKISecretName(l.Cluster.GetName())}
@@ -125,7 +128,15 @@ func (c *Call) checkTakeover(ctx context.Context, l *localCluster, machines *wor
 		return fmt.Errorf("a provider in another cluster has managed these machines. To move the cluster into itself, run %[1]s install "+
 			"in it, and then %[1]s handover", c.Name)
 	}
-	return c.confirmLocal(ctx, l, []string{"install the provider in the running cluster, and apply the files there"})
+	return c.confirmLocal(ctx, l, []string{"install the provider in the running cluster, which no other provider may manage"})
+}
+
+// awaitAPI waits until the Kubernetes API is ready, and makes it the management cluster of this call.
+func (c *Call) awaitAPI(ctx context.Context, l *localCluster, api *workstation.API) error {
+	if err := c.useCluster(l); err != nil {
+		return err
+	}
+	return l.Log.Await(ctx, "kubernetes", api.Ready)
 }
 
 // create runs the checks, starts the machines, and hands the cluster to its provider.
@@ -137,17 +148,15 @@ func (c *Call) create(
 		err = errors.Join(l.manifests.CheckSelfContained(client.ObjectKeyFromObject(l.Cluster)), c.checkInstallation(ctx, l, o))
 	}
 	if err == nil {
-		err = machines.Start(ctx)
+		err = machines.Start(ctx, func(ctx context.Context) error {
+			if err := c.awaitAPI(ctx, l, api); err != nil {
+				return err
+			}
+			return l.Log.Await(ctx, "kubernetes", func(ctx context.Context) error { return c.checkTakeover(ctx, l, machines) })
+		})
 	}
 	if err == nil {
-		err = c.useCluster(l)
-	}
-	if err != nil {
-		return err
-	}
-	err = alongside(ctx, machines.AwaitMachines, func(ctx context.Context) error { return l.Log.Await(ctx, "kubernetes", api.Ready) })
-	if err == nil {
-		err = l.Log.Await(ctx, "kubernetes", func(ctx context.Context) error { return c.checkTakeover(ctx, l, machines) })
+		err = alongside(ctx, machines.AwaitMachines, func(ctx context.Context) error { return c.awaitAPI(ctx, l, api) })
 	}
 	if err != nil {
 		return err
@@ -209,20 +218,16 @@ func (c *Call) handToProvider(ctx context.Context, l *localCluster, o installati
 	err = l.Log.Await(ctx, "files", func(ctx context.Context) error {
 		return progress.Retry(cmp.Or(target.Create(ctx, keys...), target.Replace(ctx, builtIn...)))
 	})
-	if err == nil { // The API server of a new cluster can fail for a moment, when etcd elects a leader or the virtual IP moves.
+	// The API server of a new cluster can fail for a moment, when etcd elects a leader or the virtual IP moves. The errors of Helm do not
+	// show that cause, so each failure is retried.
+	if err == nil {
 		err = retry.OnError(wait.Backoff{Steps: 10, Duration: 3 * time.Second},
-			func(err error) bool { return ctx.Err() == nil && isOutage(err) }, func() error { return target.Install(ctx, o) })
+			func(error) bool { return ctx.Err() == nil }, func() error { return target.Install(ctx, o) })
 	}
 	if err != nil {
 		return err
 	}
 	return l.Log.Await(ctx, "files", func(ctx context.Context) error { return retryUnlessDenied(target.Replace(ctx, own...)) })
-}
-
-func isOutage(err error) bool {
-	_, isTransport := errors.AsType[*url.Error](err)
-	status, isStatus := errors.AsType[*kerrors.StatusError](err)
-	return isTransport || (isStatus && status.Status().Code >= http.StatusInternalServerError)
 }
 
 // keySecrets returns the PKI Secret, and the Secret of secretsRef unless the files have it.

@@ -34,6 +34,8 @@ type Database struct {
 
 	// tokenIDs identify the bootstrap tokens in the database. Their names are not encrypted.
 	tokenIDs []string
+	// clusters has the namespace/name of each TalosCluster in the database. The value is false for one that was deleted.
+	clusters map[string]bool
 
 	file *scratchFile
 	size int64
@@ -78,7 +80,7 @@ func fetch(download func(to io.Writer) (int64, error)) (*Database, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Database{file: file}
+	d := &Database{file: file, clusters: map[string]bool{}}
 	if err := d.load(download); err != nil {
 		d.Close()
 		return nil, err
@@ -132,7 +134,7 @@ func (d *Database) inspect() error {
 	return nil
 }
 
-// record extracts the revision, its time, the tokens and the members. Compaction can remove the latest revision from the bucket "key".
+// record extracts the fields of a Database from one entry. Compaction can remove the latest revision from the bucket "key".
 func (d *Database) record(bucket string, e entry) error {
 	switch {
 	case bucket == "key":
@@ -144,6 +146,9 @@ func (d *Database) record(bucket string, e entry) error {
 		}
 		if id, ok := bytes.CutPrefix(field(e.value, entryKey), []byte("/registry/secrets/kube-system/bootstrap-token-")); ok {
 			d.tokenIDs = append(d.tokenIDs, string(id))
+		}
+		if key, ok := bytes.CutPrefix(field(e.value, entryKey), []byte("/registry/ichor.maesh.dev/talosclusters/")); ok {
+			d.clusters[string(key)] = len(e.key) == revisionSize
 		}
 		return d.recordRevision(e.key)
 	case bucket == metaBucket && (string(e.key) == finishedCompact || string(e.key) == scheduledCompact):
@@ -158,9 +163,15 @@ func (d *Database) record(bucket string, e entry) error {
 	return nil
 }
 
+// HasCluster reports whether the database has a TalosCluster, as that of a self-managed cluster does.
+func (d *Database) HasCluster(namespace, name string) bool { return d.clusters[namespace+"/"+name] }
+
+// revisionSize is the length of a revision without a tombstone mark.
+const revisionSize = 17
+
 // recordRevision decodes the main revision, which is followed by an underscore, the sub revision and an optional tombstone mark.
 func (d *Database) recordRevision(b []byte) error {
-	if (len(b) != 17 && len(b) != 18) || b[8] != '_' || b[0] > 0x7f || b[9] > 0x7f {
+	if (len(b) != revisionSize && len(b) != revisionSize+1) || b[8] != '_' || b[0] > 0x7f || b[9] > 0x7f {
 		return errors.New("it has an invalid revision")
 	}
 	d.Revision = max(d.Revision, int64(binary.BigEndian.Uint64(b))) // The sign bit is clear.

@@ -10,11 +10,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/addon"
 )
 
@@ -35,6 +37,13 @@ spec:
   prune: false
   wait: true
 `
+	// fluxHealth is needed because a package has no Ready condition, so Flux would not wait for it.
+	fluxHealth = `  healthCheckExprs:
+    - apiVersion: %s
+      kind: %s
+      current: >-
+        status.conditions.exists(c, c.type == 'Healthy' && c.status == 'True' && c.observedGeneration == metadata.generation)
+`
 )
 
 func (o Options) renderChart(ctx context.Context) (objects []*unstructured.Unstructured, _ error) {
@@ -54,8 +63,9 @@ func (o Options) renderChart(ctx context.Context) (objects []*unstructured.Unstr
 	return objects, nil
 }
 
-// Export writes an installation into a directory, as a Kustomization of three parts. It replaces only the generated manifests, so
-// the patches in each kustomization.yaml survive an upgrade.
+// Export writes an installation into a directory, as a Kustomization with one part for each stage. It replaces only the generated
+// manifests, so the patches in each kustomization.yaml survive an upgrade. It omits the provider config: a second copy of that object in
+// the repository would remove the snapshot store and the machine policy of the first.
 func (o Options) Export(ctx context.Context, dir string) error {
 	core, chartErr := o.renderChart(ctx)
 	stages, err := o.stages(DefaultNamespace)
@@ -63,34 +73,34 @@ func (o Options) Export(ctx context.Context, dir string) error {
 		return err
 	}
 	stages = slices.Insert(stages, 0, stage{objects: core})
-	generated := map[string][]byte{}
-	parts := []string{crossplaneName, "packages", "packages", "packages", "settings"}
-	for wave, s := range stages {
-		for _, object := range s.objects {
+	parts := []string{crossplaneName, "provider", "function", "configuration", "settings"}
+	var errs []error
+	flux, previous := "# Copy this file to the directory that Flux applies. Each path is relative to the root of the repository.\n", ""
+	for wave, part := range parts {
+		flux += fmt.Sprintf(fluxKustomization, part, path.Join(filepath.ToSlash(dir), part), previous)
+		previous = "{name: ichor-" + part + "}"
+		generated := []byte("# ichorctl install --export replaces this file. Put your changes into kustomization.yaml.\n")
+		for _, object := range stages[wave].objects {
+			if object.GetKind() == v1alpha1.ClusterProviderConfigKind {
+				continue
+			}
+			if referenceOf(object) != "" {
+				flux += fmt.Sprintf(fluxHealth, object.GetAPIVersion(), object.GetKind())
+			}
 			meta.AddAnnotations(object, map[string]string{ // A deleted package takes its CRDs, and the resources of every cluster, with it.
 				"argocd.argoproj.io/sync-wave":    strconv.Itoa(wave - len(stages)),
 				"argocd.argoproj.io/sync-options": "SkipDryRunOnMissingResource=true,Prune=false,Delete=false",
 			})
 			text, err := yaml.Marshal(object.Object)
-			if err != nil {
-				return err
-			}
-			generated[parts[wave]] = slices.Concat(generated[parts[wave]], []byte("---\n"), text)
+			generated, errs = slices.Concat(generated, []byte("---\n"), text), append(errs, err)
 		}
-	}
-	var errs []error
-	flux, previous := "# Copy this file to the directory that Flux applies. Each path is relative to the root of the repository.\n", ""
-	for _, part := range slices.Compact(parts) {
-		text := append([]byte("# ichorctl install --export replaces this file. Put your changes into kustomization.yaml.\n"), generated[part]...)
 		errs = append(errs,
 			os.MkdirAll(filepath.Join(dir, part), 0o750),
-			os.WriteFile(filepath.Join(dir, part, generatedFile), text, 0o600),
+			os.WriteFile(filepath.Join(dir, part, generatedFile), generated, 0o600),
 			writeIfAbsent(filepath.Join(dir, part, "kustomization.yaml"), fmt.Sprintf(kustomization, generatedFile)))
-		flux += fmt.Sprintf(fluxKustomization, part, path.Join(filepath.ToSlash(dir), part), previous)
-		previous = "{name: ichor-" + part + "}"
 	}
 	return errors.Join(append(errs, writeIfAbsent(filepath.Join(dir, "flux.yaml"), flux),
-		writeIfAbsent(filepath.Join(dir, "kustomization.yaml"), fmt.Sprintf(kustomization, "crossplane, packages, settings")))...)
+		writeIfAbsent(filepath.Join(dir, "kustomization.yaml"), fmt.Sprintf(kustomization, strings.Join(parts, ", "))))...)
 }
 
 func writeIfAbsent(file, text string) error {

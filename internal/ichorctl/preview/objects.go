@@ -46,6 +46,12 @@ func (f *Files) Skipped() (all []string) {
 	return all
 }
 
+// HasSecret reports whether the files have a Secret, even if it is encrypted.
+func (f *Files) HasSecret(key types.NamespacedName) bool {
+	_, exists := f.secrets[key]
+	return exists
+}
+
 // InOrder returns the objects to apply for one cluster: those of Kubernetes itself, and those that need the provider. The last object is
 // the topology or the TalosCluster. The objects of other clusters are omitted.
 func (f *Files) InOrder(key types.NamespacedName) (builtIn, own []*unstructured.Unstructured) {

@@ -92,7 +92,12 @@ func (c *Cluster) track(f facts.Cluster, m *facts.Machine) error {
 	case live.Mode == facts.Configured:
 		c.Log.Set(m.Name, "is "+live.Stage)
 	}
-	c.recordInstall(c.machine(m.ID), m.Install)
+	mg := c.machine(m.ID)
+	if name, _ := live.Nodename.Get(); name != "" { // A restore finds the etcd member by its hostname, which the platform may have set.
+		mg.Status.AtProvider.NodeName = name
+		m.Hostname = mg.ShortHostname()
+	}
+	c.recordInstall(mg, m.Install)
 	return nil
 }
 

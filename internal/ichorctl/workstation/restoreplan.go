@@ -33,9 +33,12 @@ func (r *restoration) plan(ctx context.Context, f facts.Cluster) error {
 		return r.saveNext(ctx, f)
 	}
 	wiped := slices.DeleteFunc(slices.Clone(planes), func(m facts.Machine) bool { return !isConfigured(m) || r.isClean(ctx, f, m) })
-	s, members, err := r.selectSnapshot(ctx)
+	s, warnings, err := r.selectSnapshot(ctx, f)
 	if err == nil {
-		err = r.Confirm(ctx, slices.Concat(r.describe(f, s, wiped), effects(installs), r.warn(ctx, f, members)))
+		err = r.Confirm(ctx, slices.Concat(r.describe(f, s, wiped), effects(installs), warnings))
+	}
+	if err == nil {
+		err = r.checkUnchanged(ctx, f)
 	}
 	if err != nil {
 		return err
@@ -47,6 +50,25 @@ func (r *restoration) plan(ctx context.Context, f facts.Cluster) error {
 		}
 	}
 	return progress.Pending("Restoring " + s.Name)
+}
+
+// checkUnchanged requests a new plan if etcd has recovered while the user was reading this one, or if another run has started.
+func (r *restoration) checkUnchanged(ctx context.Context, planned facts.Cluster) error {
+	summarize := func(f facts.Cluster) string {
+		text := fmt.Append(nil, r.earlier.Name, len(etcd.Healthy(etcd.Voters(f, ""))) > 0)
+		for _, m := range r.planes(f) {
+			live, _ := m.Live.Get()
+			boot, _ := live.BootID.Get()
+			text = fmt.Appendln(text, live.Mode, boot)
+		}
+		return string(text)
+	}
+	before := summarize(planned)
+	f, err := r.survey(ctx)
+	if err = cmp.Or(err, r.readHistory(ctx)); err == nil && summarize(f) != before {
+		return progress.Pending("the cluster has changed, so that plan was discarded")
+	}
+	return err
 }
 
 func (r *restoration) check(ctx context.Context, f facts.Cluster, planes []facts.Machine) error {
@@ -92,22 +114,18 @@ func (r *restoration) awaitEarlierRun(f facts.Cluster, planes []facts.Machine) e
 	return nil
 }
 
-// selectSnapshot returns the named snapshot or the newest data, and its etcd members, after it has verified the whole file.
-func (r *restoration) selectSnapshot(ctx context.Context) (s snapshotstore.Snapshot, _ []snapshotstore.Member, _ error) {
+// selectSnapshot returns the named snapshot or the newest data, and the warnings about it, after it has verified the whole file.
+func (r *restoration) selectSnapshot(ctx context.Context, f facts.Cluster) (s snapshotstore.Snapshot, warnings []string, _ error) {
 	store, name := r.transfer.Store, r.state.Named
-	if name == "" {
-		l, err := store.List(ctx)
-		newest, refusal := restore.Select(r.Clock.Now(), snapshotstore.Candidates(l.Of(r.transfer.ClusterID)))
-		switch name = newest.Name; {
-		case err != nil:
-			return s, nil, err
-		case refusal != nil:
-			return s, nil, errors.New(inCommand.Replace(refusal.Error()))
-		case name == "":
-			return s, nil, errors.New("the store has no usable snapshot with these keys. Check --secrets, the store, the namespace and the name")
-		}
+	l, err := store.List(ctx)
+	stored := l.Of(r.transfer.ClusterID)
+	if err == nil && name == "" {
+		name, err = r.newest(stored)
 	}
-	s, err := store.Get(ctx, name)
+	if err != nil {
+		return s, nil, err
+	}
+	s, err = store.Get(ctx, name)
 	if err = cmp.Or(err, restore.CheckSnapshot(s.Candidate(), r.transfer.ClusterID)); err != nil {
 		return s, nil, err
 	}
@@ -116,7 +134,35 @@ func (r *restoration) selectSnapshot(ctx context.Context) (s snapshotstore.Snaps
 		return s, nil, fmt.Errorf("cannot use snapshot %s: %w. Check --secrets and --identity, or name another one with --snapshot", name, err)
 	}
 	defer db.Close()
-	return s, db.Members, nil
+	if !db.HasCluster(r.Cluster.Cluster.GetNamespace(), r.Cluster.Cluster.GetName()) {
+		const text = "the cluster does not manage itself in that data. If it has a management cluster, restore it there"
+		if warnings = append(warnings, "warning: "+text); r.state.Named == "" {
+			return s, nil, fmt.Errorf("the newest data is %s, but %s. Otherwise add --snapshot=%[1]s", name, text)
+		}
+	}
+	for _, c := range stored {
+		if c.Copy.SavedBy == r.transfer.Name && (c.Copy.Foreign || c.Copy.Damage != "") {
+			warnings = append(warnings, fmt.Sprintf("warning: the data of %s is saved as %s, but cannot be restored: %s", c.Machine, c.Name,
+				cmp.Or(c.Copy.Damage, "it belongs to another etcd cluster")))
+		}
+	}
+	return s, append(warnings, r.warn(ctx, f, db.Members)...), nil
+}
+
+// newest names the newest data. It refuses a store that has only the copies of survivors, because the right store may have newer data.
+func (r *restoration) newest(stored []snapshotstore.Snapshot) (string, error) {
+	const advice = "Check --from, --secrets, the namespace and the name"
+	switch newest, refusal := restore.Select(r.Clock.Now(), snapshotstore.Candidates(stored)); {
+	case refusal != nil:
+		return "", errors.New(inCommand.Replace(refusal.Error()))
+	case newest.Name == "":
+		return "", errors.New("the store has no usable snapshot with these keys. " + advice)
+	case !slices.ContainsFunc(stored, func(s snapshotstore.Snapshot) bool { return s.Copy.SavedBy == "" }):
+		return "", fmt.Errorf("the store has no snapshot with these keys. %s. To restore the data of a survivor, add --snapshot=%s",
+			advice, newest.Name)
+	default:
+		return newest.Name, nil
+	}
 }
 
 func (r *restoration) describe(f facts.Cluster, s snapshotstore.Snapshot, wiped []facts.Machine) []string {

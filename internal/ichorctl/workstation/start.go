@@ -1,6 +1,7 @@
 package workstation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,14 +26,17 @@ const bootAdvice = "Boot it from a Talos medium, and check its address and port 
 type start struct {
 	*Cluster
 
+	// checkRunning returns nil if an etcd that this run has not started may be changed. It is nil once that is known.
+	checkRunning func(context.Context) error
 	// hasBegun is true once a machine is known to have the keys.
 	hasBegun bool
 	// dueSince is when etcd was first ready for its bootstrap.
 	dueSince time.Time
 }
 
-// Start installs the machines that are in maintenance mode, and bootstraps etcd. It returns when etcd runs.
-func (c *Cluster) Start(ctx context.Context) error {
+// Start installs the machines that are in maintenance mode, and bootstraps etcd. It returns when etcd runs. If etcd already runs, a
+// provider may manage the cluster, so Start changes nothing unless checkRunning returns nil.
+func (c *Cluster) Start(ctx context.Context, checkRunning func(context.Context) error) error {
 	if c.Cluster.Spec.ForProvider.RestoreFrom != nil {
 		return errors.New("the spec has restoreFrom, so etcd must not start empty. Use the command recover")
 	}
@@ -42,7 +46,7 @@ func (c *Cluster) Start(ctx context.Context) error {
 	for _, mg := range c.Machines { // An earlier run may have started them.
 		c.recordInstall(mg, install.Start(facts.Install{}, c.began))
 	}
-	return c.Log.AwaitEvery(ctx, surveyInterval, "etcd", (&start{Cluster: c}).advance)
+	return c.Log.AwaitEvery(ctx, surveyInterval, "etcd", (&start{Cluster: c, checkRunning: checkRunning}).advance)
 }
 
 // AwaitMachines prints the progress of the machines until all have joined.
@@ -74,6 +78,10 @@ func (s *start) advance(ctx context.Context) error {
 	f, err := s.survey(ctx)
 	if err == nil && !s.hasBegun {
 		err = s.begin(ctx, f)
+	}
+	if err == nil && s.checkRunning != nil && etcd.HasStarted(f) {
+		err, s.checkRunning = s.checkRunning(ctx), nil
+		return cmp.Or(err, error(progress.Pending("was started by an earlier run")))
 	}
 	if err == nil {
 		err = s.correct(ctx, f)
@@ -151,8 +159,9 @@ func (s *start) checkIsNew(ctx context.Context, f facts.Cluster, unconfigured []
 
 func (s *start) checkNoSnapshots(ctx context.Context) error {
 	latest, err := s.latestSnapshot(ctx)
-	if err != nil {
-		return fmt.Errorf("it is unknown whether these keys have snapshots: %w", err)
+	if err != nil && !s.AssumesNoSnapshots {
+		return fmt.Errorf("it is unknown whether these keys have snapshots: %w. To restore a cluster, use the command recover. If this "+
+			"cluster has never run, add --assume-no-snapshots", err)
 	}
 	if bootstrap.CheckEmpty(latest, s.Cluster.Cluster.Spec.ForProvider.SkipRestoreOf) != nil {
 		return fmt.Errorf("the snapshot store has data of this cluster. To restore it, use the command recover. To start with an empty "+
@@ -165,21 +174,23 @@ func hasID(id facts.MachineID) func(facts.Machine) bool {
 	return func(m facts.Machine) bool { return m.ID == id }
 }
 
-// ErrNoStore means that the files describe no snapshot store that a workstation can open.
-var ErrNoStore = errors.New("the files have no provider config with a bucket and its credentials")
+var errNoStore = errors.New("the files have no provider config with a snapshot store")
 
 // Snapshots opens the bucket in the provider config of the files.
 func (c *Cluster) Snapshots(ctx context.Context) (*snapshotstore.Repository, error) {
 	config, _, _ := c.connector.ConfigSpec(ctx, c.Cluster) // A missing provider config has no store.
-	if s := config.Snapshots; s == nil || s.S3 == nil || s.S3.PodIdentity {
-		return nil, ErrNoStore
+	switch s := config.Snapshots; {
+	case !s.Exists():
+		return nil, errNoStore
+	case s.S3 == nil || s.S3.PodIdentity:
+		return nil, errors.New("only the pod of the provider can open the snapshot store in the files")
 	}
 	return c.connector.Snapshots(ctx, c.Cluster)
 }
 
 func (c *Cluster) latestSnapshot(ctx context.Context) (string, error) {
 	store, err := c.Snapshots(ctx)
-	if errors.Is(err, ErrNoStore) {
+	if errors.Is(err, errNoStore) {
 		return "", nil
 	} else if err != nil {
 		return "", err
@@ -213,6 +224,7 @@ func (s *start) bootstrap(ctx context.Context, f facts.Cluster) error {
 				return err
 			}
 		}
+		s.checkRunning = nil
 		return s.do(ctx, f, d, act.Inputs{})
 	default:
 		return nil

@@ -38,6 +38,8 @@ type Options struct {
 	Bundle *pki.Bundle
 	// HasNewKeys is true if no machine can have received Bundle yet.
 	HasNewKeys bool
+	// AssumesNoSnapshots allows an empty etcd although the snapshot store cannot be read.
+	AssumesNoSnapshots bool
 	// OtherEndpoint is the endpoint that Bundle was last used with, if the files have a new one.
 	OtherEndpoint string
 
