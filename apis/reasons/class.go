@@ -50,13 +50,14 @@ var classes = map[Class][]string{
 	},
 	Waiting: {
 		OutsideWindow, CheckUnmet, Held, DrainBlocked, WaitingForVolumes, WaitingForWorkloads, "Replacing", "AwaitingTeardown",
+		AwaitingPredecessor,
 	},
 	Delayed: {
 		EvenControlPlaneCount, BackupUnknown, AwaitingControlPlanes, AwaitingApproval, AwaitingCluster, MembershipUnknown,
 		WaitingForCNI, ConfigUnknown, ImageUnavailable, WaitingForAPIServer, MachineUnreachable, NodeUnknown, QuorumWouldBreak,
 		BelowDeclaredCount, UnknownCount, LearnerPresent, MemberUnmapped, MembersDisagree, OtherMemberUnhealthy, OtherMachineCordoned,
 		NoLeader, UnknownMembers, UnknownAlarms, UnknownIdentity, VolumesUnknown, NotRolledOut, StepFailed, "ReconcileError",
-		"AwaitingEndpoint", "TooFewListed", AddonSourceMissing,
+		"AwaitingEndpoint", "TooFewListed", AddonSourceMissing, PromotionBlocked,
 	},
 	Paused: {
 		RolloutPaused, PausedByUser, MachineReadOnly, "ReconcilePaused",

@@ -131,6 +131,10 @@ const (
 	UpdatingManifests = "UpdatingManifests"
 	// PathBlocked means that an upgrade with several steps cannot start its next step. The message names the cause.
 	PathBlocked = "PathBlocked"
+	// AwaitingPredecessor means that a change waits until the cluster in rollout.after exists, has run it, and has stayed healthy.
+	AwaitingPredecessor = "AwaitingPredecessor"
+	// PromotionBlocked means that the cluster in rollout.after lacks a change or waits for this one, or that a ConfigMap is missing.
+	PromotionBlocked = "PromotionBlocked"
 	// UnsupportedVersion means that the cluster was upgraded manually to a version that this provider version does not support.
 	UnsupportedVersion = "UnsupportedVersion"
 	// RollingOut means that machines are being updated or are waiting to be updated.

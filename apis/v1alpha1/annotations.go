@@ -148,6 +148,14 @@ const (
 	// spaces. The first pair is the start, and `*` precedes the current one. The provider writes it.
 	AnnotationPath = Group + "/path"
 
+	// AnnotationRelease on a TalosCluster records, in JSON, the versions and the digests of the patches that its machines get while a
+	// change waits for rollout.after. Its followers compare it with their spec. The provider writes it.
+	AnnotationRelease = Group + "/release"
+
+	// AnnotationPromote on a TalosCluster skips the wait for the change in status.atProvider.promotion.pending, if it has that value.
+	// `ichorctl promote` writes it, and the provider removes it.
+	AnnotationPromote = Group + "/promote"
+
 	// AnnotationRotation on a TalosCluster records the state of a CA rotation that is in progress. The provider writes it. The keys are
 	// stored in the PKI Secret.
 	AnnotationRotation = Group + "/rotation"

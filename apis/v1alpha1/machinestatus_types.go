@@ -224,6 +224,9 @@ type MachineConfigObservation struct {
 	// Path identifies the step of the cluster's upgrade path at the last comparison. It is empty if the cluster had no path.
 	// +optional
 	Path string `json:"path,omitempty"`
+	// Release is status.atProvider.promotion.release of the cluster at the last comparison.
+	// +optional
+	Release string `json:"release,omitempty"`
 	// PathCheck is the result of checking the machine against the remaining steps of that path.
 	// +optional
 	PathCheck PathCheck `json:"pathCheck,omitzero"`

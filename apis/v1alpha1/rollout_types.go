@@ -65,6 +65,19 @@ type Rollout struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=16
 	Checks []RolloutCheck `json:"checks,omitempty"`
+
+	// After makes this cluster follow another one. A change of the versions, or of a patch from a ConfigMap, waits until that cluster has
+	// run it and stayed healthy. All other work continues meanwhile. Default: changes start immediately.
+	// +optional
+	After *Predecessor `json:"after,omitempty"`
+
+	// FollowerNamespaces lists the other namespaces whose clusters may name this one in rollout.after, and so learn its state. The entry *
+	// allows all. Default: none.
+	// +optional
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=256
+	// +kubebuilder:validation:items:MaxLength=63
+	FollowerNamespaces []string `json:"followerNamespaces,omitempty"`
 }
 
 // WorkerUpdates are the settings with which workers differ from the versions and the rollout of their cluster.

@@ -249,6 +249,10 @@ type TalosClusterObservation struct {
 	// +optional
 	Rollout *RolloutObservation `json:"rollout,omitempty"`
 
+	// Promotion is set if the cluster has rollout.after, or can have followers.
+	// +optional
+	Promotion PromotionObservation `json:"promotion,omitzero"`
+
 	// Snapshot describes the latest stored etcd snapshot.
 	// +optional
 	Snapshot *SnapshotObservation `json:"snapshot,omitempty"`

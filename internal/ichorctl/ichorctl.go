@@ -123,6 +123,7 @@ func (c *Call) newRootCommand() *cobra.Command {
 		c.newOperationCommand(),
 		c.newPauseCommand(),
 		c.newResumeCommand(),
+		c.newPromoteCommand(),
 		c.newHoldCommand(),
 		c.newRetryCommand(),
 		c.newExplainCommand(),

@@ -16,45 +16,52 @@ import (
 )
 
 func (c *Call) newPauseCommand() *cobra.Command {
-	reason := ""
+	reason, selector := "", ""
 	cmd := &cobra.Command{
-		Use:   "pause <cluster>",
+		Use:   "pause [cluster]",
 		Short: "Pause disruptive changes to a cluster",
 		Long: "Pause disruptive changes to a cluster.\n\n" +
 			"The provider starts no configuration change, reboot or removal while the cluster is paused. Work in progress finishes.\n" +
 			"Your reason appears in the conditions of blocked resources. The command sets spec.forProvider.rollout.paused.",
-		Example: fmt.Sprintf("  %s pause prod --reason \"no changes before Monday\"", c.Name),
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeNames(clusters),
+		Example: fmt.Sprintf("  %[1]s pause prod --reason \"no changes before Monday\"\n"+
+			"  %[1]s pause -A -l stage=prod --reason incident", c.Name),
+		Args: cobra.MaximumNArgs(1), ValidArgsFunction: c.completeNames(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if strings.TrimSpace(reason) == "" {
 				return errors.New("--reason must not be empty, because other users see it on blocked resources")
 			}
-			return c.setPaused(cmd.Context(), args[0], reason)
+			return c.setAllPaused(cmd.Context(), args, selector, reason)
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "One-line reason for the pause (required)")
 	_ = cmd.MarkFlagRequired("reason")
+	addSelectorFlag(cmd, &selector)
 	return cmd
 }
 
 func (c *Call) newResumeCommand() *cobra.Command {
-	return &cobra.Command{
-		Use:   "resume <cluster>",
+	selector := ""
+	cmd := &cobra.Command{
+		Use:   "resume [cluster]",
 		Short: "Resume a paused cluster",
 		Long: "Resume a paused cluster.\n\n" +
 			"The command clears spec.forProvider.rollout.paused, so pending configuration changes, reboots and removals can start.",
 		Example: fmt.Sprintf("  %s resume prod", c.Name),
-		Args:    cobra.ExactArgs(1), ValidArgsFunction: c.completeNames(clusters),
-		RunE: func(cmd *cobra.Command, args []string) error { return c.setPaused(cmd.Context(), args[0], "") },
+		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completeNames(clusters),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.setAllPaused(cmd.Context(), args, selector, "")
+		},
 	}
+	addSelectorFlag(cmd, &selector)
+	return cmd
+}
+
+func (c *Call) setAllPaused(ctx context.Context, names []string, selector, reason string) error {
+	return c.forEachCluster(ctx, names, selector, func(o *v1alpha1.TalosCluster) error { return c.setPaused(ctx, o, reason) })
 }
 
 // setPaused sets the pause reason of a cluster. An empty reason resumes the cluster.
-func (c *Call) setPaused(ctx context.Context, name, reason string) error {
-	o, err := findAs[*v1alpha1.TalosCluster](ctx, c, name)
-	if err != nil {
-		return err
-	}
+func (c *Call) setPaused(ctx context.Context, o *v1alpha1.TalosCluster, reason string) error {
 	before := ""
 	if err := c.patchWithRetry(ctx, o, func() error {
 		before, o.Spec.ForProvider.Rollout.Paused = o.Spec.ForProvider.Rollout.Paused, reason
@@ -64,12 +71,12 @@ func (c *Call) setPaused(ctx context.Context, name, reason string) error {
 	}
 	switch {
 	case reason == "" && before == "":
-		fmt.Fprintf(c.Out, "%s is not paused\n", displayName(o))
+		fmt.Fprintf(c.Out, "%s is not paused\n", c.clusterName(o))
 		return nil
 	case reason == "":
-		fmt.Fprintf(c.Out, "%s is resumed. The pause reason was: %s\n", displayName(o), before)
+		fmt.Fprintf(c.Out, "%s is resumed. The pause reason was: %s\n", c.clusterName(o), before)
 	default:
-		fmt.Fprintf(c.Out, "%s is paused. Work in progress finishes, and no new disruption starts\n", displayName(o))
+		fmt.Fprintf(c.Out, "%s is paused. Work in progress finishes, and no new disruption starts\n", c.clusterName(o))
 	}
 	if before != "" && reason != "" && before != reason {
 		fmt.Fprintf(c.Out, "The previous pause reason was: %s\n", before)

@@ -42,7 +42,7 @@ func (p *printer) fleet(f view.Fleet, detailed bool) string {
 func (p *printer) clusters(all []view.Cluster) {
 	all = slices.Clone(all)
 	slices.SortStableFunc(all, func(a, b view.Cluster) int {
-		return cmp.Compare(slices.Index(stateOrder, a.State), slices.Index(stateOrder, b.State))
+		return cmp.Or(cmp.Compare(slices.Index(stateOrder, a.State), slices.Index(stateOrder, b.State)), cmp.Compare(stageOf(a), stageOf(b)))
 	})
 	rows := [][]cell{
 		{{"CLUSTER", faint}, {"STATE", faint}, {"ETCD", faint}, {"MACHINES", faint}, {"TALOS", faint}, {"KUBERNETES", faint}, {"", faint}},
@@ -77,7 +77,23 @@ func (p *printer) clusters(all []view.Cluster) {
 			{note, plain},
 		})
 	}
+	if slices.ContainsFunc(all, func(c view.Cluster) bool { return c.Order != nil }) {
+		const column = 2
+		rows[0] = slices.Insert(rows[0], column, cell{"STAGE", faint})
+		for i, c := range all {
+			rows[i+1] = slices.Insert(rows[i+1], column, cell{describeStage(c.Order), plain})
+		}
+	}
 	p.table("", rows)
+}
+
+func stageOf(c view.Cluster) int { return cmp.Or(c.Order, &view.Order{}).Stage }
+
+func describeStage(o *view.Order) string {
+	if o == nil {
+		return ""
+	}
+	return fmt.Sprint(o.Stage, prefixIfSet(" after ", o.After))
 }
 
 // shortName converts a reference such as TalosMachine/cp-1 to machine/cp-1.
@@ -165,6 +181,13 @@ func (p *printer) summaryRows(c view.Cluster) [][]cell {
 		add("deleted", "cluster teardown is in progress")
 	}
 	add("activity", c.Activity)
+	if o := c.Order; o != nil {
+		add("stage", describeStage(o)+prefixIfSet(", with a soak time of ", o.Soak))
+		add("waiting", o.Change)
+		if o.Followers > 0 {
+			add("followers", pluralize(o.Followers, "cluster"))
+		}
+	}
 	add("paused", c.Paused)
 	add("resume", c.Resume)
 	if c.Lock != nil {

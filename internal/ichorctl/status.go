@@ -17,7 +17,7 @@ import (
 const redrawInterval = 2 * time.Second
 
 func (c *Call) newStatusCommand() *cobra.Command {
-	output, watch := "", false
+	output, selector, watch := "", "", false
 	cmd := &cobra.Command{
 		Use:   "status [cluster]",
 		Short: "Show the status of clusters",
@@ -26,7 +26,7 @@ func (c *Call) newStatusCommand() *cobra.Command {
 			"several clusters, it shows one row each. The exit code is 0 even if a cluster is unhealthy. The state is Unknown if the provider\n" +
 			"is not known to be running.\n\n" +
 			"The state includes the topology or claim of a cluster and its VMs, if you have permission to list that kind.",
-		Example: fmt.Sprintf("  %[1]s status\n  %[1]s status prod -w\n  %[1]s status prod -o json", c.Name),
+		Example: fmt.Sprintf("  %[1]s status\n  %[1]s status -A -l stage=prod\n  %[1]s status prod -w\n  %[1]s status prod -o json", c.Name),
 		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completeNames(clusters),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			isWide := output == "wide"
@@ -45,11 +45,11 @@ func (c *Call) newStatusCommand() *cobra.Command {
 				return fmt.Errorf("--watch cannot be combined with --output=%s", output)
 			case watch:
 				return c.redraw(cmd.Context(), func(ctx context.Context) (string, error) {
-					f, err := c.readFleet(ctx, args)
+					f, err := c.selectFleet(ctx, args, selector)
 					return format(f), err
 				})
 			}
-			f, err := c.readFleet(cmd.Context(), args)
+			f, err := c.selectFleet(cmd.Context(), args, selector)
 			if err != nil {
 				return err
 			}
@@ -59,6 +59,7 @@ func (c *Call) newStatusCommand() *cobra.Command {
 	cmd.Flags().StringVarP(&output, "output", "o", "",
 		"Output format: wide, json or yaml; wide lists every machine with its addresses, Node and extensions")
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "Refresh the output in place until interrupted")
+	addSelectorFlag(cmd, &selector)
 	return cmd
 }
 

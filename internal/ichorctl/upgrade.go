@@ -132,6 +132,9 @@ func (c *Call) planRollout(ctx context.Context, d preview.ClusterObjects, to v1a
 		p.Message = "Upgrades start only within rollout.windows. The next window opens at " + opens.UTC().Format(time.RFC3339)
 		p.WayOut = "You can change the version now. The upgrade then starts automatically in that window"
 	}
+	if rollout.After != nil && versions.Goal(after) != versions.Target(after) {
+		p.Steps = slices.Insert(p.Steps, 0, "wait until the cluster "+rollout.After.Cluster+" has been healthy with these versions")
+	}
 	return p, err
 }
 

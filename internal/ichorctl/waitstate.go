@@ -113,7 +113,7 @@ func (f *waiter) dependsOn(p view.Problem) bool {
 // unobservedWork describes work that the status of the object does not show yet, or returns an empty string.
 func (f *waiter) unobservedWork(ctx context.Context, cluster client.ObjectKey) (string, error) {
 	if m, ok := f.object.(*v1alpha1.TalosMachine); ok {
-		return f.changedSource(ctx, []v1alpha1.TalosMachine{*m})
+		return f.changedSource(ctx, nil, []v1alpha1.TalosMachine{*m})
 	}
 	objects, err := view.Read(ctx, f.kube, cluster.Namespace)
 	if err != nil {
@@ -130,12 +130,17 @@ func (f *waiter) unobservedWork(ctx context.Context, cluster client.ObjectKey) (
 			return fmt.Sprintf("%s: %s", shortName(m.Object), m.Reason), nil
 		}
 	}
-	return f.changedSource(ctx, machines)
+	var versions []string
+	for i := range objects.Clusters {
+		if c := &objects.Clusters[i]; c.GetName() == cluster.Name {
+			versions = facts.Names(c.Status.AtProvider.Promotion.PatchVersions).List()
+		}
+	}
+	return f.changedSource(ctx, versions, machines)
 }
 
-// changedSource names a Secret or ConfigMap that has changed since a machine was compared with it.
-func (f *waiter) changedSource(ctx context.Context, machines []v1alpha1.TalosMachine) (string, error) {
-	var versions []string
+// changedSource names a Secret or ConfigMap that no longer has one of the versions, or the one that a machine was compared with.
+func (f *waiter) changedSource(ctx context.Context, versions []string, machines []v1alpha1.TalosMachine) (string, error) {
 	for i := range machines {
 		if m := &machines[i]; !meta.IsPaused(m) && !m.Spec.ForProvider.OutOfService {
 			versions = append(versions, facts.Names(m.Status.AtProvider.Config.PatchVersions).List()...)

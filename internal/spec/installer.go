@@ -24,8 +24,16 @@ func Installer(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory strin
 // the tag of that step.
 func InstallerAt(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory string, step compat.Versions) installer.Spec {
 	i, target := merge(c.Spec.ForProvider.Installer, ownInstaller(m)), versions.Target(c)
+	tags := []string{target.Talos, versions.Pinned(target, m).Talos}
+	if r, waits := versions.HeldTalos(c); waits && !compat.Newer(step.Talos, r.Talos) {
+		// The image in the spec may have a digest or a build tag of the version that waits.
+		if tags = append(tags, r.Talos); ownInstaller(m) == nil && i.Image+r.Image != "" {
+			i = installer.Spec{Image: r.Image}
+		}
+		i.IsHeld = true
+	}
 	i.Version, i.DefaultFactory = versions.Pinned(step, m).Talos, factory
-	for _, tag := range []string{target.Talos, versions.Pinned(target, m).Talos} {
+	for _, tag := range tags {
 		if repository, hasTag := strings.CutSuffix(i.Image, ":"+tag); hasTag {
 			i.Image = repository + ":" + i.Version
 		}
@@ -35,6 +43,9 @@ func InstallerAt(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine, factory str
 
 // HasBuildTag reports whether the installer image of a machine has a suffix, as in v1.13.9-board.4, that versions.talos lacks.
 func HasBuildTag(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) bool {
+	if _, waits := versions.HeldTalos(c); waits {
+		return InstallerAt(c, m, "", versions.Goal(c)).HasBuildTag()
+	}
 	i := cmp.Or(ownInstaller(m), c.Spec.ForProvider.Installer)
 	return i != nil && installer.Spec{Version: versions.Pinned(versions.Target(c), m).Talos, Image: i.Image}.HasBuildTag()
 }

@@ -25,6 +25,8 @@ type Patch struct {
 	Shared bool
 	// Vars holds the variables of the machine if the patch substitutes them, and is nil otherwise.
 	Vars map[string]string
+	// Digest identifies the content that the machine gets instead of the current one in the ConfigMap. It may be empty.
+	Digest string
 }
 
 // Load returns the patch for rendering, with the text from its source. Its secretVars are placeholders that name their sources.
@@ -73,14 +75,28 @@ func SecretKey(s *corev1.Secret, key string) ([]byte, error) {
 
 // Patches returns the patches of a machine in the order in which they apply: first the cluster's patches, then the machine's.
 func Patches(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) []Patch {
-	var all []Patch
+	return patchesOf(clusterPatches(c), c, m)
+}
+
+// A clusterPatch is a patch of a cluster with the value for Patch.Name.
+type clusterPatch struct {
+	v1alpha1.ClusterConfigPatch
+
+	name string
+}
+
+func clusterPatches(c *v1alpha1.TalosCluster) (all []clusterPatch) {
 	for i, p := range c.Spec.ForProvider.ConfigPatches {
+		all = append(all, clusterPatch{p, fmt.Sprintf("spec.forProvider.configPatches[%d] of TalosCluster %q", i, c.GetName())})
+	}
+	return all
+}
+
+func patchesOf(ofCluster []clusterPatch, c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) []Patch {
+	var all []Patch
+	for _, p := range ofCluster {
 		if appliesToRole(p.Scope, m.Spec.ForProvider.Role) {
-			all = append(all, Patch{
-				Name:        fmt.Sprintf("spec.forProvider.configPatches[%d] of TalosCluster %q", i, c.GetName()),
-				ConfigPatch: p.ConfigPatch,
-				Shared:      true,
-			})
+			all = append(all, Patch{Name: p.name, ConfigPatch: p.ConfigPatch, Shared: true})
 		}
 	}
 	for i, p := range m.Spec.ForProvider.ConfigPatches {

@@ -7,6 +7,7 @@ import (
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -22,6 +23,18 @@ type Cluster struct {
 // Summarize returns the state of the cluster. It continues the summary in the status.
 func (c Cluster) Summarize(now time.Time) v1alpha1.Summary {
 	return Summarize(c.findings(now), c.Status.Summary, now)
+}
+
+// HealthySince returns the start of the soak time for the state in the status. Routine work does not restart it.
+func (c Cluster) HealthySince(now time.Time) *metav1.Time {
+	switch is := c.Status.AtProvider.Promotion; {
+	case is.Release == "", c.Status.State == v1alpha1.StateBlocked, c.Status.State == v1alpha1.StateDegraded:
+		return nil
+	case is.HealthySince == nil && c.Status.State == v1alpha1.StateHealthy:
+		return new(metav1.NewTime(now).Rfc3339Copy())
+	default:
+		return is.HealthySince
+	}
 }
 
 // findings returns the findings of the cluster, its operations and its machines, in a stable order.

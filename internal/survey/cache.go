@@ -37,6 +37,7 @@ type CacheReader interface {
 	WithTarget(ctx context.Context, cluster types.NamespacedName, target facts.MachineID) (facts.Cluster, error)
 	RefreshNode(cluster types.NamespacedName, m *facts.Machine, object *v1alpha1.TalosMachine)
 	ApprovedControlPlanes(ctx context.Context, cluster types.NamespacedName) (int, error)
+	Machines(ctx context.Context, cluster types.NamespacedName) ([]*v1alpha1.TalosMachine, error)
 	Duplicates(ctx context.Context, m *v1alpha1.TalosMachine) ([]string, error)
 	SharesUUID(ctx context.Context, m *v1alpha1.TalosMachine) (bool, error)
 	Invalidate(cluster types.NamespacedName)

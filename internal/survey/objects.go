@@ -163,7 +163,8 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 	f.Rollout.UnmetCheck, f.Rollout.Suspended = o.failedCheck, cmp.Or(f.Rollout.Suspended, o.pausedTopology.paused)
 	f.Rollout.PauseUnknown = o.pausedTopology.unreadable
 	if o.cluster != nil {
-		path := versions.Revision(versions.Recorded(o.cluster))
+		f.Release = versions.ReleaseRevision(o.cluster)
+		path := versions.Revision(versions.Recorded(o.cluster)) + f.Release
 		for i, m := range o.declared {
 			o.machines[i].HasBuildTag = spec.HasBuildTag(o.cluster, m)
 			earlier := &o.machines[i].Previous
@@ -172,7 +173,7 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 			is, notes := m.Status.AtProvider.Config, o.cluster.GetAnnotations()
 			o.machines[i].Config.WasInSync = is.LastInSync != "" && is.LastInSync == v1alpha1.SpecRevision(
 				o.cluster.GetGeneration(), m.GetGeneration(), notes[v1alpha1.AnnotationKubelets], notes[v1alpha1.AnnotationRotation], path)
-			if is.Kubelets != notes[v1alpha1.AnnotationKubelets] || is.Rotation != notes[v1alpha1.AnnotationRotation] || is.Path != path {
+			if is.Kubelets != notes[v1alpha1.AnnotationKubelets] || is.Rotation != notes[v1alpha1.AnnotationRotation] || is.Path+is.Release != path {
 				o.machines[i].Config.Compared = -1 // The desired versions or CAs may have changed since the comparison.
 			}
 		}

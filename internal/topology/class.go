@@ -182,7 +182,7 @@ func (in *Input) imageVersion() string {
 	if c == nil {
 		return target.Talos
 	}
-	step, _ := versions.Recorded(c).Step(versions.Running(c), target)
+	step, _ := versions.Recorded(c).Step(versions.Running(c), versions.Promoted(c, target))
 	if running := compat.Oldest(c.Status.AtProvider.Versions.Talos); compat.HasNewerMinor(running, step.Talos) {
 		return running
 	}

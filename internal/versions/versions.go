@@ -22,15 +22,15 @@ func Running(c *v1alpha1.TalosCluster) compat.Running {
 	return compat.Running(c.Status.AtProvider.Versions)
 }
 
-// Step returns the versions that the machines get now: those of the current step of a path, or else the target.
+// Step returns the versions that the machines get now: those of the current step of a path, or else the goal.
 func Step(c *v1alpha1.TalosCluster) compat.Versions {
-	step, _ := Recorded(c).Step(Running(c), Target(c))
+	step, _ := Recorded(c).Step(Running(c), Goal(c))
 	return step
 }
 
 // AwaitsPath reports whether the provider has yet to record the path to a new target.
 func AwaitsPath(c *v1alpha1.TalosCluster) bool {
-	_, isFinal := Recorded(c).Step(Running(c), Target(c))
+	_, isFinal := Recorded(c).Step(Running(c), Goal(c))
 	return !isFinal
 }
 

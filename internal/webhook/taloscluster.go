@@ -37,6 +37,13 @@ func (v *clusterValidator) validate(ctx context.Context, before, c *v1alpha1.Tal
 	if err != nil || isComposed(c) || (before != nil && equality.Semantic.DeepEqual(before.Spec.ForProvider, c.Spec.ForProvider)) {
 		return warnings, err
 	}
+	var earlier *v1alpha1.Predecessor
+	if before != nil {
+		earlier = before.Spec.ForProvider.Rollout.After
+	}
+	if err := checkOrder(ctx, v.reader, client.ObjectKeyFromObject(c), earlier, c.Spec.ForProvider.Rollout.After); err != nil {
+		return warnings, err
+	}
 	patches := validation.ClusterPatches(c.Spec.ForProvider.ConfigPatches)
 	warnings = append(warnings, validation.SecretWarnings(survey.Secrets(ctx, v.reader, c.GetNamespace()), patches)...)
 	machines := survey.SmallCluster(ctx, v.reader, client.ObjectKeyFromObject(c))

@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -54,6 +55,10 @@ func (v *topologyValidator) Handle(ctx context.Context, r admission.Request) adm
 		c = nil
 	case err != nil:
 		return toResponse(fmt.Errorf("cannot get TalosCluster %q: %w", now.GetName(), err))
+	}
+	earlier := cmp.Or(before, &topology.TalosTopology{}).Spec.Rollout.After
+	if err := checkOrder(ctx, v.reader, client.ObjectKeyFromObject(now), earlier, now.Spec.Rollout.After); err != nil {
+		return toResponse(err)
 	}
 	classes, warnings := v.readClasses(ctx, now)
 	if err := v.configs.Topology(ctx, c, before, now, classes...); err != nil {

@@ -992,6 +992,10 @@ spec:
                         description: Rejected is true if the desired configuration
                           is invalid or refused.
                         type: boolean
+                      release:
+                        description: Release is status.atProvider.promotion.release
+                          of the cluster at the last comparison.
+                        type: string
                       rotation:
                         description: Rotation is the state of the cluster's CA rotation
                           at the last comparison. It is empty if no rotation was in

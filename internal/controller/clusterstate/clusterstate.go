@@ -69,6 +69,7 @@ func (p *Publisher) Set(ctx context.Context, c *v1alpha1.TalosCluster) (err erro
 		}
 	}
 	c.Status.Summary, c.Status.Heartbeat = objects.Summarize(p.Clock.Now()), p.Heartbeat
+	c.Status.AtProvider.Promotion.HealthySince = objects.HealthySince(p.Clock.Now())
 	if c.GetDeletionTimestamp() == nil { // A teardown deletes the metrics before its last status update.
 		metrics.State(c.GetNamespace(), c.GetName(), string(c.Status.State), len(c.Status.AtProvider.OutOfService))
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
@@ -50,6 +51,9 @@ type external struct {
 	// snapshots opens the snapshot store of a cluster.
 	snapshots wiring.StoreOpener
 
+	// started is when the controller was set up.
+	started time.Time
+	poll    time.Duration
 	// managementCA has the PEM certificates that verify the API server of the management cluster.
 	managementCA []byte
 	// probeOf returns the probe that replaces the polls of an idle cluster. It may be nil.
@@ -105,6 +109,9 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	recordClusterMetrics(c, h, lock, e.clock.Now())
 	r := rolloutOf(f, c, lock)
 	r.path = e.pathOf(f, c, r.Progress)
+	if r.promotion, err = e.observePromotion(ctx, c, f); err != nil {
+		return managed.ExternalObservation{}, err
+	}
 	c.Status.AtProvider.Rollout = r.observation(c, e.clock.Now())
 	c.Status.AtProvider.Rollout.NewerCheckpoint = f.Rollout.RestoreHold
 	r.recordMetrics(c)
@@ -118,14 +125,14 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	}
 	e.pollIfStarting(c, f, approved)
 	unbound := e.observeAccess(ctx, c, f)
-	next := func(ctx context.Context) (task, error) { return e.nextTask(ctx, c, f, p, d, lock, r.path) }
+	next := func(ctx context.Context) (task, error) { return e.nextTask(ctx, c, f, p, d, lock, r) }
 	if e.todo, err = next(ctx); err != nil {
 		return managed.ExternalObservation{}, err
 	}
 	if unbound != 0 {
 		e.todo = e.withGrant(unbound, next)
 	}
-	if e.isIdle(c, lock, began, f.TakenAt) {
+	if e.isIdle(c, r.promotion, lock, began, f.TakenAt) {
 		idle.Mark(ctx, e.probeOf(name(c), f))
 	}
 	return managed.ExternalObservation{ResourceExists: true, ResourceUpToDate: e.todo == nil}, nil
@@ -157,7 +164,7 @@ func (e *external) nextTask(
 	p *clusterPKI,
 	d step.Decision,
 	lock *clusterlock.Info,
-	path pathStatus,
+	r rolloutStatus,
 ) (task, error) {
 	credentials, err := e.credentialsTask(ctx, c, f, p)
 	if err != nil {
@@ -191,7 +198,7 @@ func (e *external) nextTask(
 		return credentials, nil
 	}
 	tasks := []task{
-		e.pathTask(c, path),
+		e.pathTask(c, r.path),
 		e.firstManifestsTask(c, f),
 		e.labelTask(),
 		e.repairTask(f, restore.NextLost, "wipe of old etcd data", "WipedOldData"),
@@ -206,6 +213,9 @@ func (e *external) nextTask(
 	}
 	if t, err := e.checkpointTask(ctx, c, f, lock); t != nil || err != nil {
 		return t, err
+	}
+	if r.promotion.todo != nil { // It can fail indefinitely.
+		return r.promotion.todo, nil
 	}
 	return e.pkiErrorTask(ctx, c, p), nil
 }

@@ -10,6 +10,7 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/kube/clusterlock"
 	"github.com/maesh/provider-ichor/internal/kube/optimistic"
@@ -17,9 +18,9 @@ import (
 
 // isIdle reports whether a cluster is healthy, up to date and has no work. Observe calls it last. The facts must have been taken after
 // the observation began, because older ones may lack the change that has triggered it.
-func (e *external) isIdle(c *v1alpha1.TalosCluster, lock *clusterlock.Info, began, takenAt time.Time) bool {
+func (e *external) isIdle(c *v1alpha1.TalosCluster, p promotionStatus, lock *clusterlock.Info, began, takenAt time.Time) bool {
 	for _, t := range []xpv2.ConditionType{xpv2.TypeReady, v1alpha1.TypeEtcdHealthy, v1alpha1.TypeRolledOut} {
-		if c.GetCondition(t).Status != corev1.ConditionTrue {
+		if is := c.GetCondition(t); is.Status != corev1.ConditionTrue && (is.Reason != reasons.AwaitingPredecessor || !p.mayIdle) {
 			return false
 		}
 	}

@@ -41,7 +41,7 @@ func TestIsIdle(t *testing.T) {
 		}
 		e := &external{todo: tc.todo}
 		e.probeOf = func(types.NamespacedName, facts.Cluster) func(context.Context) bool { return nil }
-		if got := e.isIdle(c, tc.lock, testNow, testNow.Add(-tc.age)); got != tc.want {
+		if got := e.isIdle(c, promotionStatus{}, tc.lock, testNow, testNow.Add(-tc.age)); got != tc.want {
 			t.Errorf("%s: got %t, want %t", name, got, tc.want)
 		}
 	}

@@ -23,7 +23,7 @@ type pathStatus struct {
 
 // pathOf decides the next step. The status of c must have the running versions of f.
 func (e *external) pathOf(f facts.Cluster, c *v1alpha1.TalosCluster, p rollout.Progress) (s pathStatus) {
-	in := versionpath.Input{Recorded: versions.Recorded(c), Running: versions.Running(c), Target: versions.Target(c)}
+	in := versionpath.Input{Recorded: versions.Recorded(c), Running: versions.Running(c), Target: versions.Goal(c)}
 	if e.access == nil { // The provider config is not known.
 		return pathStatus{Path: in.Recorded, next: in.Recorded}
 	}
@@ -41,7 +41,7 @@ func (e *external) pathOf(f facts.Cluster, c *v1alpha1.TalosCluster, p rollout.P
 
 // checkPathExists returns an error if the machines are kept behind the spec because no path leads to it.
 func checkPathExists(c *v1alpha1.TalosCluster) error {
-	target := versions.Target(c)
+	target := versions.Goal(c)
 	if versions.Recorded(c).Exists() || versions.Step(c) == target {
 		return nil
 	}

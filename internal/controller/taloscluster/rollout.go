@@ -29,7 +29,8 @@ import (
 type rolloutStatus struct {
 	rollout.Progress
 
-	path pathStatus
+	path      pathStatus
+	promotion promotionStatus
 	// newer explains how to update the spec after a manual upgrade, and unsupported why that is impossible. Both may be empty.
 	newer, unsupported string
 	// noPath is why the machines are kept behind the spec although no path is in progress, or nil.
@@ -158,6 +159,8 @@ func (r rolloutStatus) updatedCondition(progress string) xpv2.Condition {
 	case r.awaitsManifests:
 		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, reasons.UpdatingManifests,
 			progress+", but CoreDNS and kube-proxy are not. The condition ManifestsApplied has the details")
+	case !r.path.Exists() && r.promotion.reason != "":
+		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionFalse, xpv2.ConditionReason(r.promotion.reason), r.promotion.message)
 	case !r.path.Exists():
 		return conditions.New(v1alpha1.TypeRolledOut, corev1.ConditionTrue, reasons.AllUpdated, progress)
 	case r.path.checks.Pending != "":

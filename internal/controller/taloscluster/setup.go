@@ -42,7 +42,8 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		with: external{
 			kube: hinted.GetClient(), uncached: mgr.GetAPIReader(), pkiStore: &pkiStore{kube: mgr.GetClient(), uncached: mgr.GetAPIReader()},
 			survey: d.Survey, cache: d.Survey.Cache(), locks: d.Locks, runner: engine.Runner, clock: o.Clock, record: record, hints: hints,
-			snapshots: d.Snapshots, managementCA: o.ManagementCA, probeOf: d.Survey.Cache().Probe,
+			snapshots: d.Snapshots, managementCA: o.ManagementCA, probeOf: d.Survey.Cache().Probe, started: o.Clock.Now(),
+			poll: o.PollInterval,
 		},
 	}
 	o.Shard.OnRelease(func(of client.Object) bool {
@@ -60,6 +61,7 @@ func Setup(mgr ctrl.Manager, o wiring.Options, d wiring.Dependencies) error {
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosCluster{}, o.ForControllerRuntime())).
 		For(&v1alpha1.TalosCluster{}, builder.WithPredicates(wiring.NeedsReconcile())).
 		Watches(&v1alpha1.TalosMachine{}, clusterstate.Events(mgr.GetClient(), 0), builder.WithPredicates(ratelimit.SkipInitialList())).
+		Watches(&v1alpha1.TalosCluster{}, orderHandler(mgr.GetClient()), builder.WithPredicates(orderChanged(), ratelimit.SkipInitialList())).
 		Watches(&coordinationv1.Lease{}, handler.EnqueueRequestsFromMapFunc(clusterOfLabel),
 			builder.WithPredicates(holderChanged(), ratelimit.SkipInitialList())).
 		// Watch only metadata, so that private keys are never cached.

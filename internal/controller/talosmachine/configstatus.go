@@ -26,6 +26,7 @@ func (e *external) setDriftStatus(mg *v1alpha1.TalosMachine) {
 		c.ClusterGeneration = 0 // The machine was not compared, so the rollout must not count it as up to date.
 	}
 	c.Kubelets, c.Rotation = annotations[v1alpha1.AnnotationKubelets], annotations[v1alpha1.AnnotationRotation]
+	c.Release = versions.ReleaseRevision(e.cluster)
 	e.setPathStatus(mg)
 	c.PatchVersions, c.LastInSync = string(e.observed.drift.Config.PatchVersions), ""
 	c.Origin = cmp.Or(e.observed.drift.Origin, c.Origin)

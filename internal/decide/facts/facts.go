@@ -53,6 +53,8 @@ type Cluster struct {
 
 	// Bootstrapped is the SMBIOS UUID of the machine that was recorded as the target of Bootstrap, or empty.
 	Bootstrapped string
+	// Release is the revision of the recorded release that the machines were compared with, or empty.
+	Release string
 	// Restored is the snapshot from which etcd was last restored, or empty.
 	Restored string
 	// RestoredAt is when that happened, or zero if it is not recorded. LostMembers are the etcd members that the restore did not wipe.

@@ -23,6 +23,8 @@ type Spec struct {
 	Factory, DefaultFactory string
 	// Patched is the installer image that a patch sets, or empty.
 	Patched string
+	// IsHeld is true while a newer version waits for another cluster. Image must then not install that version on a new machine.
+	IsHeld bool
 	// IgnoresKernelArgs is true if the desired configuration makes GRUB ignore the kernel arguments in an image.
 	IgnoresKernelArgs bool
 }
@@ -123,7 +125,7 @@ func (s Spec) checkImage(r Running) error {
 		field = "the installer image in a patch"
 	}
 	switch image, want := parse(s.Image), nameFor(r.Platform, r.SecureBoot); {
-	case r.IsInstalled && image.tag != "" && image.tag != s.Version && (s.Patched != "" || WithoutBuild(image.tag) != s.Version):
+	case (r.IsInstalled || s.IsHeld) && image.tag != "" && image.tag != s.Version && (s.Patched != "" || WithoutBuild(image.tag) != s.Version):
 		return fmt.Errorf("%s installs %s, but versions.talos is %s. Set the image tag to %[3]s. The field installer.image also accepts a "+
 			"suffix such as -1, or only a digest", field, image.tag, s.Version)
 	case r.Platform != "" && image.name != "" && image.name != want:

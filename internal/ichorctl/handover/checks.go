@@ -66,6 +66,8 @@ func checkIdle(o object) error {
 	switch at := c.Status.AtProvider; {
 	case at.Disruption != nil, c.GetAnnotations()[v1alpha1.AnnotationRotation] != "", m.IsLeaving():
 		return fmt.Errorf("%s has a change, a rotation or a removal in progress. Wait until it has finished", manifest.Name(o))
+	case at.Promotion.Pending != "":
+		return fmt.Errorf("%s has a change that waits for its predecessor. Wait until it is promoted", manifest.Name(o))
 	case at.Rollout != nil && at.Rollout.NewerCheckpoint != "":
 		return fmt.Errorf("%s is held after a restore. Release the hold first", manifest.Name(o))
 	}

@@ -9,6 +9,7 @@ import (
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
@@ -37,6 +38,9 @@ func clusterOf(s source, beats Heartbeats) Cluster {
 		Etcd: etcdOf(c), Lock: lockOf(c), Rollout: rolloutOf(c), Operations: operationsOf(operations),
 		ControlPlanes: []Machine{}, CredentialsExpireAt: utcTime(at.CredentialsExpireAt), IsComposed: s.isComposed(),
 		Resume: s.resumeCommand(),
+	}
+	if v.Labels = c.GetLabels(); s.topology != nil {
+		v.Labels = labels.Merge(v.Labels, s.topology.GetLabels())
 	}
 	v.setState(s, beats)
 	if r := at.Rollout; r != nil {
@@ -102,7 +106,8 @@ func lockOf(c *v1alpha1.TalosCluster) *Lock {
 
 func rolloutOf(c *v1alpha1.TalosCluster) *Rollout {
 	r, cond := c.Status.AtProvider.Rollout, c.GetCondition(v1alpha1.TypeRolledOut)
-	if r == nil || r.Machines == 0 || cond.Status == corev1.ConditionTrue {
+	if r == nil || r.Machines == 0 || cond.Status == corev1.ConditionTrue ||
+		(r.Since == nil && c.Status.AtProvider.Promotion.Pending != "") { // The change has not started.
 		return nil
 	}
 	return &Rollout{

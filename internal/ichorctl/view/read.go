@@ -135,11 +135,14 @@ func NewFleet(o Objects, now time.Time) Fleet {
 	for i := range o.Events {
 		events[o.Events[i].Namespace] = append(events[o.Events[i].Namespace], o.Events[i])
 	}
+	orders := ordersOf(o.Clusters)
+	f.LacksLabels = o.Topologies.describeUnread(o.Machines) != nil
 	for i := range o.Clusters {
 		c := &o.Clusters[i]
 		k := key{c.GetNamespace(), c.GetName()}
 		objects := state.Cluster{TalosCluster: c, Machines: machines[k], Operations: operations[k]}
 		v := clusterOf(source{Cluster: objects, topology: o.Topologies.Find(k.namespace, k.cluster), exists: true, now: now}, o.Heartbeats)
+		v.Order = orders[v.Key()]
 		v.markPausedOperations(operations[k])
 		v.Events = eventsOf(events[c.GetNamespace()], objectNames(c, machines[k], operations[k]))
 		f.Clusters = append(f.Clusters, v)

@@ -18,12 +18,18 @@ type Fleet struct {
 	Clusters []Cluster `json:"clusters"`
 	// Missing describes each resource that could not be read, such as for lack of permission.
 	Missing []string `json:"missing,omitempty"`
+	// LacksLabels is true if Missing includes the topology of a cluster.
+	LacksLabels bool `json:"-"`
 }
 
 // A Cluster describes a TalosCluster with its machines and operations.
 type Cluster struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
+	// Labels are those of the TalosCluster and of its topology or claim.
+	Labels map[string]string `json:"-"`
+	// Order is nil unless the cluster has a predecessor or a follower.
+	Order *Order `json:"order,omitempty"`
 	// State is Healthy, Changing, Waiting, Blocked, Degraded or Unknown.
 	State v1alpha1.State `json:"state"`
 	// Activity names the work that is advancing, if any.

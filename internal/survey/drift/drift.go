@@ -233,7 +233,7 @@ func (c *comparison) missingInput() string {
 		return "its Talos version is unknown: " + c.Live.TalosVersion.Why()
 	case c.Access.Bundle() == nil:
 		return fmt.Sprintf("the provider does not have the PKI of TalosCluster %q", c.Cluster.GetName())
-	case versions.AwaitsPath(c.Cluster):
+	case versions.AwaitsPath(c.Cluster), versions.AwaitsRelease(c.Cluster) && !c.Live.IsInstalling():
 		return fmt.Sprintf("TalosCluster %q has not yet recorded the path to its new versions", c.Cluster.GetName())
 	}
 	return ""

@@ -13,6 +13,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/compat"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/installer"
+	"github.com/maesh/provider-ichor/internal/decide/promotion"
 	"github.com/maesh/provider-ichor/internal/decide/upgrade"
 	"github.com/maesh/provider-ichor/internal/spec"
 	"github.com/maesh/provider-ichor/internal/survey"
@@ -71,7 +72,7 @@ func (s Subject) screen(in machineconfig.Input) machineconfig.Screen {
 // nextOrigin returns the origin of the running configuration. It is public only after the machine has dropped all values from Secrets.
 func (s Subject) nextOrigin(isInSync bool) v1alpha1.ConfigOrigin {
 	switch {
-	case slices.ContainsFunc(spec.Patches(s.Cluster, s.Machine), func(p spec.Patch) bool { return len(p.SecretKeys()) > 0 }):
+	case slices.ContainsFunc(spec.PromotedPatches(s.Cluster, s.Machine), func(p spec.Patch) bool { return len(p.SecretKeys()) > 0 }):
 		return v1alpha1.OriginSecret
 	case isInSync:
 		return v1alpha1.OriginPublic
@@ -127,8 +128,11 @@ func (s Subject) input(ctx context.Context, version string, running *machineconf
 // patches reads the patches of the machine in the order in which they apply.
 func (s Subject) patches(ctx context.Context) ([]machineconfig.Patch, error) {
 	var all []machineconfig.Patch
-	for _, p := range spec.Patches(s.Cluster, s.Machine) {
+	for _, p := range spec.PromotedPatches(s.Cluster, s.Machine) {
 		data, err := s.readPatch(ctx, p.ConfigPatch)
+		if p.Digest != "" && (err != nil || promotion.Digest(data) != p.Digest) {
+			data, err = s.readCopy(ctx, p.Digest)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("cannot read %s: %w", p.Name, err)
 		}
@@ -170,6 +174,17 @@ func (s Subject) readPatch(ctx context.Context, p v1alpha1.ConfigPatch) ([]byte,
 		return nil, fmt.Errorf("key %q does not exist in ConfigMap %q", ref.Key, ref.Name)
 	}
 	return []byte(p.Inline), nil
+}
+
+// readCopy returns the content that a shared patch had before a change that is not promoted yet.
+func (s Subject) readCopy(ctx context.Context, digest string) ([]byte, error) {
+	copies := &corev1.Secret{Namespace: s.Cluster.GetNamespace(), Name: spec.CopiesName(s.Cluster.GetName())}
+	err := client.IgnoreNotFound(s.Reader.Get(ctx, client.ObjectKeyFromObject(copies), copies))
+	if err == nil && promotion.Digest(copies.Data[digest]) != digest {
+		err = fmt.Errorf("it has changed, and Secret %q lacks its promoted content. Undo that change, or run ichorctl promote %s",
+			copies.GetName(), s.Cluster.GetName())
+	}
+	return copies.Data[digest], err
 }
 
 func (s Subject) noteVersion(kind string, o client.Object) {

@@ -59,6 +59,7 @@ var all = [][]story{
 	versionStories,
 	upgradeStories,
 	pathStories,
+	promotionStories,
 	manifestStories,
 	topologyStories,
 	inventoryStories,

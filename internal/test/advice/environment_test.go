@@ -392,7 +392,7 @@ func (w *world) turn() {
 		}
 	}
 	for i := range clusters.Items {
-		if !w.isClusterStalled {
+		if !w.isClusterStalled && clusters.Items[i].GetName() != staging {
 			w.pass("taloscluster", &clusters.Items[i])
 		}
 	}

@@ -33,13 +33,15 @@ func (w *world) submitPool(patch v1alpha1.ConfigPatch) {
 // submitTopology asks the webhook about a topology with one pool.
 func (w *world) submitTopology(pool topologyv1.Pool) {
 	w.t.Helper()
-	data, err := json.Marshal(topologyv1.TalosTopology{
-		Namespace: namespace, Name: cluster,
-		Spec: topologyv1.TalosTopologySpec{
-			Endpoint: "https://192.0.2.100:6443", Versions: v1alpha1.ClusterVersions{Talos: talosVersion, Kubernetes: kubernetesVersion},
-			Pools: []topologyv1.Pool{pool},
-		},
+	w.submitSpec(topologyv1.TalosTopologySpec{
+		Endpoint: "https://192.0.2.100:6443", Versions: v1alpha1.ClusterVersions{Talos: talosVersion, Kubernetes: kubernetesVersion},
+		Pools: []topologyv1.Pool{pool},
 	})
+}
+
+func (w *world) submitSpec(spec topologyv1.TalosTopologySpec) {
+	w.t.Helper()
+	data, err := json.Marshal(topologyv1.TalosTopology{Namespace: namespace, Name: cluster, Spec: spec})
 	w.must(err)
 	w.refused = ""
 	request := &admissionv1.AdmissionRequest{UID: "request", Operation: admissionv1.Create, Object: runtime.RawExtension{Raw: data}}

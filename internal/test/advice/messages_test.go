@@ -35,6 +35,7 @@ var speakers = []string{
 	"decide/installer",
 	"decide/operation",
 	"decide/planner",
+	"decide/promotion",
 	"decide/reboot",
 	"decide/rejoin",
 	"decide/removal",

@@ -132,7 +132,7 @@ var layout = map[string]layer{
 
 	"internal/survey": {
 		imports: []string{
-			"internal/versions",
+			"internal/versions", "internal/decide/promotion", "internal/state",
 			"apis/phase", "apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/connect",
 			"internal/decide/checkpoint",
 			"internal/decide/facts", "internal/decide/identity", "internal/decide/installer", "internal/decide/machinepolicy",
@@ -189,9 +189,11 @@ var layout = map[string]layer{
 	"internal/ichorctl/addonfile": {
 		imports: []string{"apis/v1alpha1", "internal/addon", "internal/ichorctl/yamlfile", "internal/kube/manifest"}, never: noTalosAPI,
 	},
+	"internal/decide/promotion":   {imports: []string{"apis/reasons", "internal/compat", "internal/decide/facts", "internal/decide/gate"}},
 	"internal/decide/versionpath": {imports: []string{"internal/compat"}},
 	"internal/versions": {
-		imports: []string{"apis/v1alpha1", "internal/compat", "internal/decide/versionpath"}, never: both(noTalosAPI, noReconcile),
+		imports: []string{"apis/v1alpha1", "internal/compat", "internal/decide/promotion", "internal/decide/versionpath"},
+		never:   both(noTalosAPI, noReconcile),
 	},
 	"internal/ichorctl/rewrite": {
 		imports: []string{
@@ -205,7 +207,7 @@ var layout = map[string]layer{
 	"internal/compat":   {never: both(noKubernetes, both(noTalosAPI, noGRPC))},
 	"internal/spec": {
 		imports: []string{
-			"internal/versions",
+			"internal/versions", "internal/decide/promotion",
 			"apis/v1alpha1", "internal/compat", "internal/decide/installer", "internal/decide/rules", "internal/decide/step",
 			"internal/imagefactory", "internal/sandbox", "internal/schedule", "internal/talos/address", "internal/talos/machineconfig",
 		},
@@ -287,7 +289,7 @@ var layout = map[string]layer{
 	},
 	"internal/controller/taloscluster": {
 		imports: []string{
-			"internal/compat", "internal/decide/versionpath", "internal/versions",
+			"internal/compat", "internal/decide/promotion", "internal/decide/versionpath", "internal/versions",
 			"internal/controller/clusterstate", "internal/addon", "internal/quota",
 			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/agefile", "internal/connect", "internal/controller/idle",
 			"internal/controller/wiring", "internal/decide/bootstrap", "internal/decide/checkpoint", "internal/decide/deleteguard",
@@ -355,7 +357,7 @@ var layout = map[string]layer{
 	"internal/kube/optimistic": {never: noTalosAPI},
 	"internal/survey/drift": {
 		imports: []string{
-			"internal/compat", "internal/versions",
+			"internal/compat", "internal/versions", "internal/decide/promotion",
 			"apis/phase", "apis/v1alpha1", "internal/decide/configure", "internal/decide/facts", "internal/decide/installer",
 			"internal/decide/link", "internal/decide/rules", "internal/decide/step", "internal/decide/upgrade", "internal/decide/volume",
 			"internal/eviction", "internal/spec", "internal/survey", "internal/talos", "internal/talos/address",

@@ -2655,6 +2655,51 @@ spec:
                       Kubernetes minor version. The Kubernetes API is unavailable during that time. In a self-managed cluster, it also allows a reboot of
                       the last Node that can run the provider, without a drain. Default: false.
                     type: boolean
+                  after:
+                    description: |-
+                      After makes this cluster follow another one. A change of the versions, or of a patch from a ConfigMap, waits until that cluster has
+                      run it and stayed healthy. All other work continues meanwhile. Default: changes start immediately.
+                    properties:
+                      cluster:
+                        description: Cluster is the name of its TalosCluster, topology
+                          or claim. Required.
+                        maxLength: 253
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be a name without a namespace, such as staging
+                          rule: self.matches('^[0-9a-z][-0-9a-z.]*$')
+                      namespace:
+                        description: 'Namespace is its namespace. A cluster in another
+                          namespace must list this one in rollout.followerNamespaces.
+                          Default: this namespace.'
+                        maxLength: 63
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be the name of a namespace
+                          rule: self.matches('^[0-9a-z][-0-9a-z]*$')
+                      ownConfigMaps:
+                        description: 'OwnConfigMaps names the ConfigMaps with patches
+                          for only this cluster. Their changes do not wait. Default:
+                          none.'
+                        items:
+                          maxLength: 253
+                          type: string
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-type: set
+                      soak:
+                        description: 'Soak is how long it must run a change without
+                          becoming Blocked or Degraded, up to 720h. Default: 0s.'
+                        maxLength: 64
+                        type: string
+                        x-kubernetes-validations:
+                        - message: must be a duration of at most 720h, such as 24h
+                          rule: self.matches('^([0-9]+([.][0-9]+)?(ns|us|ms|s|m|h))+$')
+                            && duration(self) <= duration('720h')
+                    type: object
+                    x-kubernetes-validations:
+                    - message: 'cluster must be set, such as cluster: staging'
+                      rule: has(self.cluster)
                   checks:
                     description: |-
                       Checks lists conditions that must be true in the workload cluster before a change starts on a machine, for example that a storage
@@ -2715,6 +2760,16 @@ spec:
                     maxItems: 16
                     type: array
                     x-kubernetes-list-type: atomic
+                  followerNamespaces:
+                    description: |-
+                      FollowerNamespaces lists the other namespaces whose clusters may name this one in rollout.after, and so learn its state. The entry *
+                      allows all. Default: none.
+                    items:
+                      maxLength: 63
+                      type: string
+                    maxItems: 256
+                    type: array
+                    x-kubernetes-list-type: set
                   ignoreDaemonSets:
                     description: |-
                       IgnoreDaemonSets lists the DaemonSets that do not count toward the health of a machine, as `<namespace>/<name>` or `<namespace>/*`.

@@ -85,7 +85,8 @@ func MarkStateUnknown(mg *v1alpha1.TalosMachine, reason xpv2.ConditionReason, me
 		State: v1alpha1.ConfigUnknown, Undone: last.Undone, Origin: last.Origin, LastInSync: last.LastInSync,
 	}
 	if was.Status == corev1.ConditionTrue && reason == reasons.Unreachable {
-		at.Config.LastInSync = v1alpha1.SpecRevision(last.ClusterGeneration, was.ObservedGeneration, last.Kubelets, last.Rotation, last.Path)
+		at.Config.LastInSync = v1alpha1.SpecRevision(
+			last.ClusterGeneration, was.ObservedGeneration, last.Kubelets, last.Rotation, last.Path+last.Release)
 	}
 	SetCondition(mg, v1alpha1.TypeConfigApplied, corev1.ConditionUnknown, reasons.LastKnown,
 		fmt.Sprintf("The machine is unreachable or cannot be identified; see the Reachable condition. Last known: %s: %s",

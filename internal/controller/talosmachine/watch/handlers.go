@@ -190,7 +190,7 @@ func rolloutProgressed() predicate.Predicate {
 			edited := before.GetGeneration() != after.GetGeneration() || meta.IsPaused(before) != meta.IsPaused(after)
 			return edited || was.PullFailed != is.PullFailed || waits(before) && !waits(after) ||
 				slices.Contains(synced, is.State) && (!slices.Contains(synced, was.State) || was.ClusterGeneration != is.ClusterGeneration ||
-					was.Path != is.Path)
+					was.Path != is.Path || was.Release != is.Release)
 		},
 	}
 }

@@ -72,11 +72,17 @@ func (s *patchSources) checkSources(ctx context.Context) {
 		if s.versions == nil || s.versions[source] == is {
 			continue
 		}
-		for _, m := range machines {
-			enqueue(ctx, s.machines.events, m)
-		}
+		s.notify(ctx, machines)
 	}
 	s.versions = seen
+}
+
+// notify also wakes the clusters of the machines, because a machine does not report a change that waits for another cluster.
+func (s *patchSources) notify(ctx context.Context, machines []*v1alpha1.TalosMachine) {
+	for _, m := range machines {
+		s.machines.idle.Wake(m.ClusterKey())
+		enqueue(ctx, s.machines.events, m)
+	}
 }
 
 // version returns the resourceVersion of a source, or "none" if it does not exist.

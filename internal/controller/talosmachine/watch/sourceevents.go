@@ -47,9 +47,7 @@ func (s *patchSources) follow(ctx context.Context, kube metadata.Interface, sour
 	for e := range events.ResultChan() {
 		if o, ok := e.Object.(*metav1.PartialObjectMetadata); ok && o.GetResourceVersion() != version {
 			version = o.GetResourceVersion()
-			for _, m := range s.machinesBySource(ctx, source.name.Namespace)[source] {
-				enqueue(ctx, s.machines.events, m)
-			}
+			s.notify(ctx, s.machinesBySource(ctx, source.name.Namespace)[source])
 		}
 	}
 	return version

@@ -1,6 +1,6 @@
 // Entry point of the web UI. It holds the latest fleet from the server and renders all clusters or one cluster, depending on the URL.
 import { count, el, list, only, short, since } from "./dom.js";
-import { arrow, draw, frame, subject } from "./cluster.js";
+import { arrow, draw, frame, stage, subject } from "./cluster.js";
 import { connect, trouble } from "./connection.js";
 import { clusterLooks, machinesOf, mark } from "./looks.js";
 import { details } from "./machine.js";
@@ -66,7 +66,7 @@ function tiles() {
   const states = Object.keys(clusterLooks);
   const sums = states.map((s) => ({ of: clusterLooks[s], n: fleet.clusters.filter((c) => c.state === s).length })).filter((s) => s.n);
   list(legend, sums, (s) => s.of.word, (s) => el("span", {}, mark(s.of), `${s.n} ${s.of.word}`));
-  found.sort((a, b) => states.indexOf(a.state) - states.indexOf(b.state));
+  found.sort((a, b) => states.indexOf(a.state) - states.indexOf(b.state) || (a.order?.stage ?? 0) - (b.order?.stage ?? 0));
   list(all, found.map((c) => ({ ...c, events: 0 })), path, tile);
 }
 
@@ -90,6 +90,7 @@ function tile(c) {
       el("span", { class: "faint" }, c.namespace)),
     part(c.etcd.healthy, c.etcd.voters, "voters"), part(ready, all.length, "machines"),
     el("span", { class: "faint" }, `Talos ${arrow(c.talos) ?? "unknown"}, Kubernetes ${arrow(c.kubernetes) ?? "unknown"}`),
+    c.order && el("span", { class: "faint" }, `Stage ${stage(c.order)}`),
     activity && el("span", { class: "does" }, activity, " ", since((first ?? c.lock ?? c.rollout)?.since))));
 }
 

@@ -58,11 +58,14 @@ function head(c) {
     el("dl", { class: "facts" },
       fact("Machines ready", `${all.filter((m) => m.ready).length} of ${all.length}`),
       fact("Talos", arrow(c.talos)), fact("Kubernetes", arrow(c.kubernetes)), fact("API", c.endpoint?.replace(/^https:\/\//, "")),
+      fact("Stage", c.order && stage(c.order)), fact("Soak time", c.order?.soak), fact("Followers", c.order?.followers?.toString()),
       fact("Last snapshot", since(c.snapshotAt, "", " ago")),
       fact("Credentials expire", c.credentialsExpireAt?.slice(0, 10))));
 }
 
 export const arrow = (versions) => versions?.replaceAll("->", "→");
+
+export const stage = (order) => order.stage + (order.after ? ` after ${order.after}` : "");
 
 export const subject = (p) => short(p.object) + (p.others ? ` and ${p.others} more` : "");
 

@@ -1,0 +1,45 @@
+package ichorctl
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
+	"github.com/spf13/cobra"
+
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+)
+
+func (c *Call) newPromoteCommand() *cobra.Command {
+	selector := ""
+	cmd := &cobra.Command{
+		Use:   "promote [cluster]",
+		Short: "Skip the wait for a preceding cluster",
+		Long: "Start the change that waits for the cluster in rollout.after, for example an urgent fix.\n\n" +
+			"The command covers only the change that it prints. Pauses, windows and health checks still apply, and the followers of the\n" +
+			"cluster still wait for it.",
+		Example: fmt.Sprintf("  %[1]s promote prod\n  %[1]s promote -A -l stage=prod", c.Name),
+		Args:    cobra.MaximumNArgs(1), ValidArgsFunction: c.completeNames(clusters),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.forEachCluster(cmd.Context(), args, selector, func(o *v1alpha1.TalosCluster) error { return c.promote(cmd.Context(), o) })
+		},
+	}
+	addSelectorFlag(cmd, &selector)
+	return cmd
+}
+
+func (c *Call) promote(ctx context.Context, o *v1alpha1.TalosCluster) error {
+	waiting := o.Status.AtProvider.Promotion
+	if waiting.Pending == "" {
+		fmt.Fprintf(c.Out, "%s has no change that waits. If you have just made one, run the command again\n", c.clusterName(o))
+		return nil
+	}
+	err := c.patchWithRetry(ctx, o, func() error {
+		meta.AddAnnotations(o, map[string]string{v1alpha1.AnnotationPromote: waiting.Pending})
+		return nil
+	})
+	if err == nil {
+		fmt.Fprintf(c.Out, "%s gets this change without a wait: %s\n", c.clusterName(o), waiting.Change)
+	}
+	return err
+}
