@@ -20,6 +20,7 @@ import (
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/log"
@@ -63,7 +64,8 @@ type Call struct {
 func Main(name string, args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	context.AfterFunc(ctx, stop) // A second Ctrl-C ends the process immediately.
+	context.AfterFunc(ctx, stop)   // A second Ctrl-C ends the process immediately.
+	klog.SetLogger(logr.Discard()) // The clients of Helm would print their retries, and the pod security warnings of each chart.
 	c := &Call{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Clock: clock.RealClock{}, Name: name, Registries: http.DefaultTransport}
 	return c.Run(ctx, args)
 }
