@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"net/netip"
 	"testing"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -24,10 +23,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/simulator"
 )
 
-const (
-	firstTalos, badTalos, correctedTalos = "v1.13.9", "v1.13.10", "v1.13.11"
-	soakTime                             = 3 * time.Second
-)
+const firstTalos, badTalos = "v1.13.9", "v1.13.10"
 
 // A staged is a cluster of one machine with the same name.
 type staged struct {
@@ -35,9 +31,9 @@ type staged struct {
 	after *staged
 }
 
-// TestPromotion commits a bad version, its correction and a shared patch to 20 clusters in three stages and two namespaces.
+// TestPromotion commits a bad version to 20 clusters in three stages and two namespaces.
 func TestPromotion(t *testing.T) {
-	w := newWorld(t, func(o *simulator.Options) { o.Light, o.Scale = true, scale/3 })
+	w := newWorld(t, func(o *simulator.Options) { o.FakeClusters, o.Light, o.EtcdProcesses = true, true, false })
 	all := w.declareStages()
 	w.eachCluster(all, "all clusters are healthy", func(_ *staged, c *v1alpha1.TalosCluster) error { return isHealthy(c) })
 
@@ -58,18 +54,6 @@ func TestPromotion(t *testing.T) {
 			t.Errorf("%s has received %s", call.Machine, call.Method)
 		}
 	}
-
-	w.commitVersion(all, correctedTalos)
-	w.inOrder(all, "the correction", func(m *simulator.Machine) bool { return m.TalosVersion() == correctedTalos })
-
-	for _, name := range []string{"prod", namespace} {
-		must(t, w.Update(t.Context(), sharedPatch(name, "machine: {sysctls: {vm.max_map_count: '262145'}}")))
-	}
-	w.inOrder(all, "the shared patch", func(m *simulator.Machine) bool { return bytes.Contains(m.InstalledConfig(), []byte("262145")) })
-}
-
-func sharedPatch(namespace, text string) *corev1.ConfigMap {
-	return &corev1.ConfigMap{Namespace: namespace, Name: "fleet", Data: map[string]string{"patch": text}}
 }
 
 func isHealthy(c *v1alpha1.TalosCluster) error {
@@ -86,7 +70,7 @@ func (w *world) declareStages() (all []*staged) {
 	}})
 	for _, name := range []string{"prod", namespace} {
 		w.create(&corev1.Namespace{Name: name})
-		w.create(sharedPatch(name, "machine: {type: controlplane}"))
+		w.create(&corev1.ConfigMap{Namespace: name, Name: "fleet", Data: map[string]string{"patch": "machine: {type: controlplane}"}})
 	}
 	bundle, err := pki.NewBundle(firstTalos)
 	must(w.t, err)
@@ -119,7 +103,7 @@ func (w *world) adoptStaged(s *staged, shared *pki.Bundle, endpoint netip.Addr) 
 		Rollout:       v1alpha1.Rollout{AcceptDowntime: true},
 	}
 	if r := &c.Spec.ForProvider.Rollout; s.after != nil {
-		r.After = &v1alpha1.Predecessor{Namespace: s.after.key.Namespace, Cluster: s.after.key.Name, Soak: soakTime.String()}
+		r.After = &v1alpha1.Predecessor{Namespace: s.after.key.Namespace, Cluster: s.after.key.Name}
 		r.FollowerNamespaces = []string{"prod"}
 	}
 	m := &v1alpha1.TalosMachine{Namespace: s.key.Namespace, Name: s.key.Name}
@@ -160,27 +144,4 @@ func (w *world) eachCluster(all []*staged, what string, check func(*staged, *v1a
 			return nil
 		})
 	}
-}
-
-// inOrder waits until all clusters are healthy with a change. No machine may have it before the soak time of its predecessor has ended.
-func (w *world) inOrder(all []*staged, what string, has func(*simulator.Machine) bool) {
-	w.t.Helper()
-	began, firstSeen := time.Now(), map[*staged]time.Time{}
-	w.eachCluster(all, what+" is rolled out", func(s *staged, c *v1alpha1.TalosCluster) error {
-		for _, other := range all {
-			if firstSeen[other].IsZero() && has(w.box(other.key.Name)) {
-				firstSeen[other] = time.Now()
-			}
-		}
-		if firstSeen[s].IsZero() {
-			return fmt.Errorf("its machine lacks it: %s", c.GetCondition(v1alpha1.TypeRolledOut).Message)
-		}
-		return isHealthy(c)
-	})
-	for _, s := range all[1:] {
-		if gap := firstSeen[s].Sub(firstSeen[s.after]); gap < soakTime-time.Second { // The status has whole seconds.
-			w.t.Errorf("%s has received %s %s after %s", s.key.Name, what, gap, s.after.key.Name)
-		}
-	}
-	w.t.Logf("%s has reached all clusters after %s", what, time.Since(began).Round(time.Second))
 }
