@@ -133,7 +133,7 @@ func (e *external) releaseTask(ctx context.Context, c *v1alpha1.TalosCluster, d 
 	}, nil
 }
 
-func followers(ctx context.Context, cached client.Reader, of client.Object, in ...client.ListOption) (all []reconcile.Request, _ error) {
+func followers(ctx context.Context, cached client.Client, of client.Object, in ...client.ListOption) (all []reconcile.Request, _ error) {
 	l := &v1alpha1.TalosClusterList{}
 	if err := cached.List(ctx, l, append(in, client.UnsafeDisableDeepCopy)...); err != nil {
 		return nil, fmt.Errorf("cannot list TalosClusters: %w", err)
@@ -147,7 +147,7 @@ func followers(ctx context.Context, cached client.Reader, of client.Object, in .
 }
 
 // orderHandler enqueues the predecessor of a cluster that has no release yet, and the followers of one that has.
-func orderHandler(cached client.Reader) handler.EventHandler {
+func orderHandler(cached client.Client) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, o client.Object) (all []reconcile.Request) {
 		c, _ := o.(*v1alpha1.TalosCluster) // The watch has only this kind.
 		if c.Status.AtProvider.Promotion.Release != "" {
