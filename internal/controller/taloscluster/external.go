@@ -109,9 +109,7 @@ func (e *external) Observe(ctx context.Context, c *v1alpha1.TalosCluster) (manag
 	recordClusterMetrics(c, h, lock, e.clock.Now())
 	r := rolloutOf(f, c, lock)
 	r.path = e.pathOf(f, c, r.Progress)
-	if r.promotion, err = e.observePromotion(ctx, c, f); err != nil {
-		return managed.ExternalObservation{}, err
-	}
+	r.promotion = e.promotionOf(ctx, c, f)
 	c.Status.AtProvider.Rollout = r.observation(c, e.clock.Now())
 	c.Status.AtProvider.Rollout.NewerCheckpoint = f.Rollout.RestoreHold
 	r.recordMetrics(c)

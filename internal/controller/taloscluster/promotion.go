@@ -35,6 +35,15 @@ type promotionStatus struct {
 	todo task
 }
 
+// promotionOf reports an error in its result, because that error must not block the other tasks of the cluster.
+func (e *external) promotionOf(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster) promotionStatus {
+	s, err := e.observePromotion(ctx, c, f)
+	if err != nil {
+		return promotionStatus{reason: reasons.PromotionBlocked, message: "No change is promoted: " + err.Error()}
+	}
+	return s
+}
+
 // observePromotion updates the status of a cluster that follows another one or has followers. The status of c must have the running
 // versions of f.
 func (e *external) observePromotion(ctx context.Context, c *v1alpha1.TalosCluster, f facts.Cluster) (promotionStatus, error) {
@@ -56,7 +65,7 @@ func (e *external) observePromotion(ctx context.Context, c *v1alpha1.TalosCluste
 	case versions.AwaitsRelease(c):
 		return promotionStatus{reason: reasons.RollingOut, message: "No machine has reported its versions yet"}, nil
 	case err != nil:
-		return promotionStatus{reason: reasons.PromotionBlocked, message: "No change is promoted: " + err.Error()}, nil
+		return promotionStatus{}, err
 	}
 	d := e.decidePromotion(ctx, c, f, requested.Release)
 	at.Pending, at.Change, at.PatchVersions = d.Pending, d.Change, string(facts.NamesOf(requested.versions...))

@@ -96,7 +96,7 @@ func (w *world) adoptStaged(s *staged, shared *pki.Bundle, endpoint netip.Addr) 
 	keys = bytes.Replace(keys, []byte(shared.ClusterID()), base64.URLEncoding.AppendEncode(nil, fmt.Appendf(nil, "%32s", s.key.Name)), 1)
 	c := &v1alpha1.TalosCluster{Namespace: s.key.Namespace, Name: s.key.Name}
 	c.Spec.ForProvider = v1alpha1.TalosClusterParameters{
-		Endpoint: fmt.Sprintf("https://%s:6443", endpoint), ControlPlane: v1alpha1.ControlPlaneParameters{Count: 1},
+		Endpoint: "https://" + netip.AddrPortFrom(endpoint, 6443).String(), ControlPlane: v1alpha1.ControlPlaneParameters{Count: 1},
 		Versions:      v1alpha1.ClusterVersions{Talos: firstTalos, Kubernetes: "v1.35.4"},
 		SecretsRef:    &v1alpha1.SecretsBundleReference{Name: s.key.Name, TalosVersion: firstTalos},
 		ConfigPatches: []v1alpha1.ClusterConfigPatch{{ConfigMapKeyRef: &v1alpha1.ConfigMapKeySelector{Name: "fleet", Key: "patch"}}},
