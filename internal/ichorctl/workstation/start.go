@@ -1,7 +1,6 @@
 package workstation
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,8 +79,11 @@ func (s *start) advance(ctx context.Context) error {
 		err = s.begin(ctx, f)
 	}
 	if err == nil && s.checkRunning != nil && etcd.HasStarted(f) {
-		err, s.checkRunning = s.checkRunning(ctx), nil
-		return cmp.Or(err, error(progress.Pending("was started by an earlier run")))
+		if err := s.checkRunning(ctx); err != nil {
+			return err
+		}
+		s.checkRunning = nil
+		return progress.Pending("was started by an earlier run")
 	}
 	if err == nil {
 		err = s.correct(ctx, f)
