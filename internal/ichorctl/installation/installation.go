@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"golang.org/x/mod/semver"
 	corev1 "k8s.io/api/core/v1"
@@ -94,14 +95,40 @@ func (c *Cluster) Install(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(c.checkPackages(ctx, o), c.checkPullSecret(ctx, found.namespace, o.PullSecret)); err != nil {
+	installed, err := c.installed(ctx)
+	if err = errors.Join(err, o.checkInstalled(installed), c.checkPullSecret(ctx, found.namespace, o.PullSecret)); err != nil {
 		return err
 	}
 	if err := c.ensureCrossplane(ctx, found, o); err != nil {
 		return err
 	}
-	for _, s := range stages {
-		if err := c.log.Await(ctx, s.name, c.advance(s, found.namespace)); err != nil {
+	for _, group := range o.inGroups(stages, installed) {
+		if err := c.installGroup(ctx, group, found.namespace); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// inGroups returns the stages that can start together. Only an upgrade needs each package to work before the next one starts.
+func (o Options) inGroups(stages []stage, installed []*unstructured.Unstructured) [][]stage {
+	if slices.ContainsFunc(installed, func(p *unstructured.Unstructured) bool { _, v := splitReference(p); return v != o.Packages.Version }) {
+		return slices.Collect(slices.Chunk(stages, 1))
+	}
+	return slices.Collect(slices.Chunk(stages, len(stages)-1))
+}
+
+// installGroup applies the objects of all stages in order, and then waits until they work.
+func (c *Cluster) installGroup(ctx context.Context, group []stage, namespace string) error {
+	for _, s := range group {
+		for _, o := range s.objects {
+			if err := c.log.Await(ctx, s.name, func(ctx context.Context) error { return progress.Retry(c.apply(ctx, o)) }); err != nil {
+				return err
+			}
+		}
+	}
+	for _, s := range group {
+		if err := c.log.Await(ctx, s.name, func(ctx context.Context) error { return c.checkStage(ctx, s, namespace) }); err != nil {
 			return err
 		}
 		c.log.Set(s.name, "ready")
@@ -109,22 +136,13 @@ func (c *Cluster) Install(ctx context.Context, o Options) error {
 	return nil
 }
 
-// advance returns a step that applies each object of a stage once, and then checks that they work.
-func (c *Cluster) advance(s stage, namespace string) func(context.Context) error {
-	remaining := s.objects
-	return func(ctx context.Context) error {
-		for ; len(remaining) > 0; remaining = remaining[1:] {
-			if err := c.apply(ctx, remaining[0]); err != nil {
-				return progress.Retry(err)
-			}
+func (c *Cluster) checkStage(ctx context.Context, s stage, namespace string) error {
+	for _, o := range s.objects {
+		if err := c.checkPackage(ctx, o, namespace); err != nil {
+			return err
 		}
-		for _, o := range s.objects {
-			if err := c.checkPackage(ctx, o, namespace); err != nil {
-				return err
-			}
-		}
-		return c.checkKinds(ctx, s.kinds)
 	}
+	return c.checkKinds(ctx, s.kinds)
 }
 
 func (c *Cluster) checkKubernetes() error {

@@ -49,7 +49,7 @@ func kindsOf(version schema.GroupVersion, kinds ...string) (all []schema.GroupVe
 }
 
 // stages returns the objects of an installation in order. In an upgrade, the CRDs of the provider must have the fields that the function
-// writes, and the function must know the fields of the configuration.
+// writes, and the function must know the fields of the configuration. The last stage has the settings, which need the kinds of the others.
 func (o Options) stages(namespace string) ([]stage, error) {
 	var errs []error
 	read := func(files fs.FS, names ...string) (objects []*unstructured.Unstructured) {

@@ -62,9 +62,8 @@ func (c *Cluster) installed(ctx context.Context) (all []*unstructured.Unstructur
 	return all, nil
 }
 
-// checkPackages refuses a second copy of a package, which would make both unhealthy, and a downgrade that the user has not asked for.
-func (c *Cluster) checkPackages(ctx context.Context, o Options) error {
-	installed, err := c.installed(ctx)
+// checkInstalled refuses a second copy of a package, which would make both unhealthy, and a downgrade that the user has not asked for.
+func (o Options) checkInstalled(installed []*unstructured.Unstructured) error {
 	for _, p := range installed {
 		repository, version := splitReference(p)
 		name := o.Packages.InstalledName(path.Base(repository))
@@ -82,7 +81,7 @@ func (c *Cluster) checkPackages(ctx context.Context, o Options) error {
 				manifest.Name(p), version, o.Packages.Version)
 		}
 	}
-	return err
+	return nil
 }
 
 // checkPackage returns a progress.Pending error until a package is healthy in its current version. It accepts any other object.
