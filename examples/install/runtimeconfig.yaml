@@ -40,15 +40,19 @@ spec:
             - name: package-runtime
               args:
                 - --leader-election
-              # The provider serves no probes until the API server has answered its first requests.
+              # The provider serves no probes until the API server has answered its first requests. With the default timeout of one
+              # second, a busy node would restart it.
               startupProbe:
                 httpGet: {path: /healthz, port: 8081}
                 periodSeconds: 2
+                timeoutSeconds: 5
                 failureThreshold: 60
               livenessProbe:
                 httpGet: {path: /healthz, port: 8081}
+                timeoutSeconds: 5
               readinessProbe:
                 httpGet: {path: /readyz, port: 8081}
+                timeoutSeconds: 5
               resources:
                 requests: {cpu: 100m, memory: 128Mi}
                 limits: {memory: 512Mi}
