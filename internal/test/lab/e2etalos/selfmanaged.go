@@ -29,17 +29,17 @@ const selfManagedName = "self-managed"
 // upScript creates the cluster with ichorctl from a release. Crossplane runs on the host, because the emulated machine is too slow.
 const upScript = `make -s -C '%s' release release-push RELEASE_DIR=$PWD/dist VERSION=v0.1.0 REGISTRY=%s/ichor PLATFORMS=linux/amd64
 tar -xzf dist/ichorctl-*.tar.gz
-./ichorctl up -f topology.yaml -f config.yaml -o $KUBECONFIG --yes --timeout=40m --chart=chart --set replicas=0,rbacManager.replicas=0
+./ichorctl up -f topology.yaml -f config.yaml -o $KUBECONFIG --yes --timeout=50m --chart=chart --set replicas=0,rbacManager.replicas=0
 ./ichorctl talosconfig -o user/talosconfig`
 
-// oneReplica changes the provider's setting, because the emulated machine has one CPU.
+// oneReplica changes the provider's setting, because the emulated machine is too slow for two.
 const oneReplica = `kubectl patch deploymentruntimeconfig provider-ichor --type=json \
   -p '[{op: replace, path: /spec/deploymentTemplate/spec/replicas, value: 1}]'`
 
 // selfManaged creates a cluster of one machine with ichorctl up. Its kubelet then runs the released provider in the pod network, and the
 // provider reboots that machine.
 var selfManaged = scenario{
-	name: selfManagedName, profile: withPods, guests: make([]guest.Spec, 1), usesHostEtcd: true, checks: (*suite).selfManagedChecks,
+	name: selfManagedName, profile: withPods, guests: []guest.Spec{{CPUs: 2}}, usesHostEtcd: true, checks: (*suite).selfManagedChecks,
 }
 
 func (s *suite) selfManagedChecks() []probe.Check {

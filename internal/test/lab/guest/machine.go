@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"sync"
 
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
@@ -35,9 +36,11 @@ type Spec struct {
 	BIOS bool
 	// PreviousMinor selects the previous minor Talos version as the Medium.
 	PreviousMinor bool
+	// CPUs is the number of processors. Default: 1.
+	CPUs int
 }
 
-// A Machine is a QEMU guest with one CPU and one disk.
+// A Machine is a QEMU guest with one disk.
 type Machine struct {
 	// Name identifies the machine in file names and messages.
 	Name string
@@ -53,6 +56,7 @@ type Machine struct {
 	network   *Network
 	tap, disk string
 	hasBIOS   bool
+	cpus      int
 
 	mu sync.Mutex
 	// qemu is nil while the machine is off.
@@ -67,7 +71,8 @@ func newMachine(n *Network, number int, spec Spec) *Machine {
 		Name: name, Address: addressOf(10 + number), MaintenanceAddress: addressOf(10 + number),
 		HardwareAddress: fmt.Sprintf("52:54:00:00:00:%02x", number),
 		UUID:            cmp.Or(spec.UUID, fmt.Sprintf("1c402000-0000-4000-8000-%012d", number)),
-		network:         n, hasBIOS: spec.BIOS, tap: fmt.Sprintf("tap%d", number), disk: filepath.Join(n.dir, name+".disk"),
+		network:         n, hasBIOS: spec.BIOS, cpus: max(spec.CPUs, 1),
+		tap: fmt.Sprintf("tap%d", number), disk: filepath.Join(n.dir, name+".disk"),
 	}
 	if m.Medium = n.artifacts.Talos; spec.PreviousMinor {
 		m.Medium = n.artifacts.PreviousTalos
@@ -170,6 +175,7 @@ func (m *Machine) qemuArgs(installed, kvm bool) []string {
 	a := m.network.artifacts
 	args := []string{
 		"-machine", "q35,smm=off,sata=off", "-m", "2560", "-uuid", m.UUID, "-nodefaults", "-no-user-config", "-display", "none",
+		"-smp", strconv.Itoa(m.cpus),
 		"-L", a.Debian.Path("usr/share/seabios"), "-L", a.Debian.Path("usr/share/qemu"), "-serial", "stdio",
 		// The host does not lose power, so its page cache is as durable as a disk for the guest.
 		"-drive", "if=none,id=disk,format=raw,cache=unsafe,discard=unmap,file=" + m.disk,
