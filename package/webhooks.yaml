@@ -116,7 +116,7 @@ webhooks:
       - name: approves-a-machine
         expression: &machine >-
           object.spec.forProvider.?approved.orValue(false) && (oldObject == null ||
-          ['approved', 'address', 'maintenanceAddress', 'uuid', 'hardwareAddress', 'maintenanceFingerprint', 'role', 'clusterRef'].exists(f,
+          ['approved', 'site', 'address', 'maintenanceAddress', 'uuid', 'hardwareAddress', 'maintenanceFingerprint', 'role', 'clusterRef'].exists(f,
           object.spec.forProvider[?f] != oldObject.spec.forProvider[?f]))
       - name: without-the-right
         expression: >-
@@ -148,6 +148,7 @@ webhooks:
     matchConditions:
       - name: approves-machines
         expression: &stocked >-
+          (oldObject != null && object.?spec.?site != oldObject.?spec.?site) ||
           (oldObject == null || object.?spec != oldObject.?spec) &&
           object.?spec.?machines.orValue([]).exists(m, m.?approved.orValue(false))
       - name: without-the-right
@@ -182,6 +183,7 @@ webhooks:
     matchConditions:
       - name: approves-machines
         expression: &listed >-
+          (oldObject != null && object.spec.?site != oldObject.spec.?site) ||
           (oldObject == null || ['controlPlanes', 'pools', 'claimRef'].exists(f, object.spec[?f] != oldObject.spec[?f])) &&
           (object.spec.?controlPlanes.?machines.orValue([]).exists(m, m.?approved.orValue(false)) ||
           object.spec.?pools.orValue([]).exists(p, p.?machines.orValue([]).exists(m, m.?approved.orValue(false))))

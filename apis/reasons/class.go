@@ -57,7 +57,7 @@ var classes = map[Class][]string{
 		WaitingForCNI, ConfigUnknown, ImageUnavailable, WaitingForAPIServer, MachineUnreachable, NodeUnknown, QuorumWouldBreak,
 		BelowDeclaredCount, UnknownCount, LearnerPresent, MemberUnmapped, MembersDisagree, OtherMemberUnhealthy, OtherMachineCordoned,
 		NoLeader, UnknownMembers, UnknownAlarms, UnknownIdentity, VolumesUnknown, NotRolledOut, StepFailed, "ReconcileError",
-		"AwaitingEndpoint", "TooFewListed", AddonSourceMissing, PromotionBlocked,
+		"AwaitingEndpoint", "TooFewListed", AddonSourceMissing, PromotionBlocked, ProxyFailed,
 	},
 	Paused: {
 		RolloutPaused, PausedByUser, MachineReadOnly, "ReconcilePaused",

@@ -149,6 +149,8 @@ const (
 	Maintenance = "Maintenance"
 	// Unreachable means that no machine responds at the address.
 	Unreachable = "Unreachable"
+	// ProxyFailed means that the proxy of the site does not work, so the state of the machine is unknown.
+	ProxyFailed = "ProxyFailed"
 	// ForeignCluster means that the machine at the address belongs to another cluster or uses a different PKI.
 	ForeignCluster = "ForeignCluster"
 	// IdentityMismatch means that the machine at the address has an unexpected SMBIOS UUID.

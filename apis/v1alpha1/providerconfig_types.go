@@ -104,6 +104,14 @@ type ClusterProviderConfigSpec struct {
 	// policy must allow the endpoint. Default: any endpoint.
 	// +optional
 	SnapshotPolicy *SnapshotPolicy `json:"snapshotPolicy,omitempty"`
+
+	// Sites lists the networks that the provider reaches through a proxy. A cluster selects one with its field site, regardless of its
+	// providerConfigRef. Only one ClusterProviderConfig may define a name. Default: none.
+	// +optional
+	// +listType=map
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=1024
+	Sites []Site `json:"sites,omitempty"`
 }
 
 // A MachinePolicy restricts which machines may be used.

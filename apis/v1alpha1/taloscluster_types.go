@@ -25,6 +25,11 @@ type TalosClusterParameters struct {
 	// +kubebuilder:validation:XValidation:rule="self.matches('^https://([0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z])?|[[][0-9A-Fa-f:.]+[]]):([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5])/?$') && (self.matches('^https://((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])[.]){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9]):') || !self.matches('^https://([^/]*[.])?[0-9]+:'))",message="must be an https URL with only a host and a port, such as https://192.0.2.10:6443"
 	Endpoint string `json:"endpoint"`
 
+	// Site selects an entry in spec.sites of a ClusterProviderConfig. The provider reaches the machines and the endpoint through its proxy.
+	// Each TalosMachine needs the same value. Default: the provider connects directly.
+	// +optional
+	Site SiteName `json:"site,omitempty"`
+
 	// ControlPlane specifies the size of the control plane. Required.
 	// +optional
 	ControlPlane ControlPlaneParameters `json:"controlPlane"`

@@ -68,6 +68,11 @@ type InventoryMachine struct {
 
 // A TalosInventorySpec defines the desired state of a TalosInventory.
 type TalosInventorySpec struct {
+	// Site selects an entry in spec.sites of a ClusterProviderConfig. Only clusters of that site can use the machines. A change requires
+	// permission to approve machines. Default: the provider connects directly.
+	// +optional
+	Site SiteName `json:"site,omitempty"`
+
 	// Machines lists the machines that pools can use. They are allocated in list order.
 	// +optional
 	// +listType=map

@@ -63,6 +63,10 @@ type TalosMachineParameters struct {
 	// +kubebuilder:validation:XValidation:rule="isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$') || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$') && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))",message="must be an IP address or a hostname, with an optional port (default 50000), such as 192.0.2.11 or [2001:db8::11]:50001"
 	Address string `json:"address"`
 
+	// Site is the site that the addresses belong to. It must be that of the TalosCluster. Default: none.
+	// +optional
+	Site SiteName `json:"site,omitempty"`
+
 	// UUID pins the machine to its SMBIOS UUID. The provider does not act on a machine that reports a different UUID. Default: the UUID that
 	// the machine reports when it receives its first configuration.
 	// +optional

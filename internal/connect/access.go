@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/url"
 	"time"
@@ -15,12 +16,16 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/route"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/pki"
 )
 
 // A source identifies the inputs of an Access. Equal sources produce equivalent Access values.
-type source struct{ config, pki, endpoint, contract string }
+type source struct {
+	config, pki, endpoint, contract string
+	via                             route.Route
+}
 
 // An Access holds the credentials and clients of one cluster, and is usable until its certificates expire. It is safe for concurrent use
 // and does not need to be closed.
@@ -44,7 +49,11 @@ type Access struct {
 
 // Machine returns a Talos API client for a machine of this cluster. The client connects on its first call.
 func (a *Access) Machine(address string) *talos.Client {
-	return a.pool.Machine(address, a.credentials).WithTimeouts(a.Settings.RequestTimeout, a.Settings.DialTimeout)
+	return a.configure(a.pool.Machine(address, a.credentials))
+}
+
+func (a *Access) configure(c *talos.Client) *talos.Client {
+	return c.Via(a.source.via).WithTimeouts(a.Settings.RequestTimeout, a.Settings.DialTimeout)
 }
 
 // Watch reports the state of the machine at an address and each change, until the context or the connection ends.
@@ -54,7 +63,7 @@ func (a *Access) Watch(ctx context.Context, address string, notify func(talos.St
 
 // Maintenance returns a Talos API client for a machine in maintenance mode. A non-empty fingerprint pins the machine's certificate.
 func (a *Access) Maintenance(address, fingerprint string) *talos.Client {
-	return a.pool.Maintenance(address, fingerprint).WithTimeouts(a.Settings.RequestTimeout, a.Settings.DialTimeout)
+	return a.configure(a.pool.Maintenance(address, fingerprint))
 }
 
 // Kubernetes returns an admin client for the cluster's Kubernetes API. Each Access has its own client and always returns the same one.
@@ -82,8 +91,10 @@ func (a *Access) GivenCredentials() bool { return a.given }
 func (a *Access) Bundle() *pki.Bundle { return a.bundle }
 
 // newAccess creates an Access. It uses the talosconfig from the ProviderConfig if there is one, and otherwise the cluster's PKI.
-func (c *Connector) newAccess(cluster *v1alpha1.TalosCluster, s resolvedConfig, secret *corev1.Secret, now time.Time) (*Access, error) {
-	a := &Access{Settings: s.settings, pool: c.pool, renewAt: now.Add(CredentialsTTL / 2)}
+func (c *Connector) newAccess(
+	cluster *v1alpha1.TalosCluster, s resolvedConfig, secret *corev1.Secret, of source, now time.Time,
+) (*Access, error) {
+	a := &Access{Settings: s.settings, source: of, pool: c.pool, renewAt: now.Add(CredentialsTTL / 2)}
 	var err error
 	if secret != nil {
 		if a.bundle, err = parsePKI(cluster, secret); err != nil {
@@ -136,7 +147,9 @@ func (a *Access) openKubernetes(cluster *v1alpha1.TalosCluster, now time.Time) e
 	cfg.WarningHandler = rest.NoWarnings{} // The default handler logs warnings, which can quote the values of an add-on.
 	// Setting a proxy function keeps the transport out of client-go's cache, which retains one transport per certificate indefinitely. This
 	// transport is garbage collected with the Access.
-	cfg.Proxy = http.ProxyFromEnvironment
+	if cfg.Proxy = http.ProxyFromEnvironment; !a.source.via.IsDirect() {
+		cfg.Proxy, cfg.Dial = noProxy, a.dial
+	}
 	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return limitResponses(restrictedTransport{next}) })
 	shared, err := rest.HTTPClientFor(cfg)
 	if err != nil {
@@ -153,7 +166,12 @@ func (a *Access) openKubernetes(cluster *v1alpha1.TalosCluster, now time.Time) e
 	return err
 }
 
-// noProxy is for the port of an individual API server, which is reached directly like the Talos API.
+// dial connects over the route of the cluster.
+func (a *Access) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	return a.source.via.Dial(ctx, address, a.Settings.DialTimeout)
+}
+
+// noProxy ignores the proxy environment variables, as the Talos clients do.
 func noProxy(*http.Request) (*url.URL, error) { return nil, nil }
 
 // talosRoles are the roles of the Talos API client certificate. No less privileged role may read the machine configuration.

@@ -21,6 +21,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/kube/consistent"
+	"github.com/maesh/provider-ichor/internal/route"
 	"github.com/maesh/provider-ichor/internal/snapshotstore"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/pki"
@@ -65,6 +66,8 @@ type Connector struct {
 	pool   *talos.Pool
 	clock  clock.PassiveClock
 	reads  consistent.Reads[accessKey, *Access]
+	// routeTo returns the route from a namespace to a site.
+	routeTo func(ctx context.Context, namespace string, site v1alpha1.SiteName) (route.Route, error)
 
 	// identity is shared by the snapshot stores of all clusters.
 	identity *snapshotstore.PodIdentity
@@ -75,7 +78,19 @@ type Connector struct {
 
 // New returns a Connector. The reader must be uncached: Secrets are never cached, and a stale cache would make a new PKI appear missing.
 func New(reader client.Reader, pool *talos.Pool, c clock.PassiveClock) *Connector {
-	return &Connector{reader: reader, pool: pool, clock: c, identity: snapshotstore.NewPodIdentity(), opened: map[types.UID]*Access{}}
+	return &Connector{
+		reader: reader, pool: pool, clock: c, identity: snapshotstore.NewPodIdentity(), opened: map[types.UID]*Access{},
+		routeTo: func(ctx context.Context, namespace string, site v1alpha1.SiteName) (route.Route, error) {
+			return RouteTo(ctx, reader, namespace, site)
+		},
+	}
+}
+
+// NewVia is like New for a workstation, which has its own route to the machines, whatever their site.
+func NewVia(via route.Route, reader client.Reader, pool *talos.Pool, c clock.PassiveClock) *Connector {
+	connector := New(reader, pool, c)
+	connector.routeTo = func(context.Context, string, v1alpha1.SiteName) (route.Route, error) { return via, nil }
+	return connector
 }
 
 // Cluster returns the Access of a cluster, using its ProviderConfig. It returns a *NotReadyError if the cluster has no PKI. A missing
@@ -91,8 +106,12 @@ func (c *Connector) ForRemoval(ctx context.Context, cluster *v1alpha1.TalosClust
 }
 
 // Maintenance returns a Talos API client for a machine in maintenance mode, which needs no cluster.
-func (c *Connector) Maintenance(address, fingerprint string) *talos.Client {
-	return c.pool.Maintenance(address, fingerprint)
+func (c *Connector) Maintenance(ctx context.Context, m *v1alpha1.TalosMachine, fingerprint string) (*talos.Client, error) {
+	via, err := c.routeTo(ctx, m.GetNamespace(), m.Spec.ForProvider.Site)
+	if err != nil {
+		return nil, err
+	}
+	return c.pool.Maintenance(m.MaintenanceAddress(), fingerprint).Via(via), nil
 }
 
 // An accessKey groups the callers that request the same version of a cluster in the same mode.
@@ -132,6 +151,9 @@ func (c *Connector) read(ctx context.Context, cluster *v1alpha1.TalosCluster, le
 		return nil, missingPKI(cluster)
 	}
 	of := source{config: config.version, endpoint: cluster.Spec.ForProvider.Endpoint}
+	if of.via, err = c.routeTo(ctx, cluster.GetNamespace(), cluster.Spec.ForProvider.Site); err != nil {
+		return nil, err
+	}
 	if ref := cluster.Spec.ForProvider.SecretsRef; ref != nil {
 		of.contract = ref.TalosVersion
 	}
@@ -145,11 +167,10 @@ func (c *Connector) read(ctx context.Context, cluster *v1alpha1.TalosCluster, le
 	if a := c.opened[cluster.GetUID()]; a != nil && a.source == of && now.Before(a.renewAt) {
 		return a, nil
 	}
-	a, err := c.newAccess(cluster, config, pki, now)
+	a, err := c.newAccess(cluster, config, pki, of, now)
 	if err != nil {
 		return nil, err
 	}
-	a.source = of
 	c.evictStale(now)
 	c.opened[cluster.GetUID()] = a
 	return a, nil

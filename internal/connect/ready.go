@@ -2,11 +2,16 @@ package connect
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
-	"net"
 	"net/http"
 	"syscall"
 	"time"
+
+	utilnet "k8s.io/apimachinery/pkg/util/net"
+
+	"github.com/maesh/provider-ichor/internal/route"
 )
 
 // readyTimeout limits the readiness check of one API server.
@@ -19,7 +24,7 @@ type Readiness int
 const (
 	// Unreachable proves nothing about the server, because a firewall may allow only the cluster endpoint.
 	Unreachable Readiness = iota
-	// Unresponsive means that the server accepted the connection, but sent no status. It may be overloaded, and still serve.
+	// Unresponsive means that the server accepted the connection but sent no status, or that the proxy has failed. It may still serve.
 	Unresponsive
 	// Refused means that the server does not run, or that a firewall rejects the connection.
 	Refused
@@ -36,13 +41,14 @@ func (a *Access) Ready(ctx context.Context, at string) Readiness {
 	}
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", at)
-	if errors.Is(err, syscall.ECONNREFUSED) {
+	switch err := a.knock(ctx, at); {
+	case errors.As(err, new(*route.ProxyError)):
+		return Unresponsive
+	case errors.Is(err, syscall.ECONNREFUSED), utilnet.IsProbableEOF(err):
 		return Refused
-	} else if err != nil {
+	case err != nil:
 		return Unreachable
 	}
-	_ = conn.Close() // The connection only tests reachability.
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+at+"/readyz", http.NoBody)
 	if err != nil {
 		return Unresponsive
@@ -56,4 +62,23 @@ func (a *Access) Ready(ctx context.Context, at string) Readiness {
 		return NotReady
 	}
 	return Ready
+}
+
+// knock returns nil if an address accepts a connection. A proxy such as OpenSSH confirms each connection before it has tried it, and
+// closes it after a refusal. Only a response to TLS then shows that the port is open.
+func (a *Access) knock(ctx context.Context, at string) error {
+	conn, err := a.source.via.Dial(ctx, at, readyTimeout*4/5)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }() // The connection only tests reachability.
+	if a.source.via.IsDirect() {
+		return nil
+	}
+	err = tls.Client(conn, &tls.Config{ServerName: apiServerName, RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}).
+		HandshakeContext(ctx)
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
+		return nil
+	}
+	return err
 }

@@ -32,7 +32,7 @@ type probeClient struct {
 	kube  *http.Client // connects to an individual API server at any address
 }
 
-func newProbeClient(b *pki.Bundle, now time.Time) (*probeClient, error) {
+func (a *Access) newProbeClient(b *pki.Bundle, now time.Time) (*probeClient, error) {
 	if b == nil {
 		return nil, nil
 	}
@@ -48,7 +48,7 @@ func newProbeClient(b *pki.Bundle, now time.Time) (*probeClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Proxy, cfg.ServerName = noProxy, apiServerName
+	cfg.Proxy, cfg.Dial, cfg.ServerName = noProxy, a.dial, apiServerName
 	client, err := rest.HTTPClientFor(cfg)
 	return &probeClient{talos: credentials, kube: client}, err
 }
@@ -56,8 +56,8 @@ func newProbeClient(b *pki.Bundle, now time.Time) (*probeClient, error) {
 // initProbeClients creates the probe clients for the current rotation phase.
 func (a *Access) initProbeClients(now time.Time) (err error) {
 	accepted, rejected := a.bundle.ProbeBundles()
-	if a.accepted, err = newProbeClient(accepted, now); err == nil {
-		a.rejected, err = newProbeClient(rejected, now)
+	if a.accepted, err = a.newProbeClient(accepted, now); err == nil {
+		a.rejected, err = a.newProbeClient(rejected, now)
 	}
 	return err
 }
@@ -90,7 +90,7 @@ func (a *Access) TakenOn(ctx context.Context, machine string) error {
 func (a *Access) probeTalos(ctx context.Context, machine string, as *probeClient) error {
 	pool := talos.NewPool(talos.Options{})
 	defer pool.Close()
-	_, err := pool.Machine(machine, as.talos).WithTimeouts(a.Settings.RequestTimeout, a.Settings.DialTimeout).System(ctx)
+	_, err := a.configure(pool.Machine(machine, as.talos)).System(ctx)
 	if class := talos.ClassOf(err); class == talos.WrongCluster || class == talos.BadCredentials {
 		return fmt.Errorf("%w: %w", errRefused, err)
 	}

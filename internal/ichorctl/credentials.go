@@ -50,6 +50,9 @@ func (c *Call) newCredentialCommand(key credential) *cobra.Command {
 			} else {
 				data, err = c.getCredential(cmd.Context(), of, key, entry)
 			}
+			if err == nil && key == kubeconfig {
+				data, err = c.withProxy(data)
+			}
 			if err != nil {
 				return err
 			}

@@ -87,7 +87,7 @@ func encodeExport(of *v1alpha1.TalosCluster, bundle *pki.Bundle, recipients []st
 // connector reads the PKI and the snapshot store of a cluster as the provider does, but with the permissions of the user. It opens no
 // connection to a machine.
 func (c *Call) connector(kube client.Reader) *connect.Connector {
-	return connect.New(kube, nil, c.Clock)
+	return connect.NewVia(c.via, kube, nil, c.Clock)
 }
 
 // createPrivateFile creates a file that only its owner can read. It removes the file unless all data has reached the disk.

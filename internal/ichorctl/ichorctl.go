@@ -27,6 +27,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/route"
 	"github.com/maesh/provider-ichor/internal/version"
 )
 
@@ -56,6 +57,8 @@ type Call struct {
 	flags *genericclioptions.ConfigFlags
 	// all is the value of --all-namespaces.
 	all bool
+	// via is the route of --proxy.
+	via route.Route
 	// kube is the management cluster client. It is nil until open is called.
 	kube client.WithWatch
 }
@@ -111,6 +114,9 @@ func (c *Call) newRootCommand() *cobra.Command {
 	c.flags = genericclioptions.NewConfigFlags(true)
 	c.flags.AddFlags(root.PersistentFlags())
 	root.PersistentFlags().BoolVarP(&c.all, "all-namespaces", "A", false, "Use all namespaces")
+	proxy := root.PersistentFlags().String("proxy", "",
+		"SOCKS5 or HTTP proxy for the machines and the Kubernetes API of a Talos cluster (default $"+proxyVariable+")")
+	root.PersistentPreRunE = func(*cobra.Command, []string) error { return c.setRoute(*proxy) }
 	root.AddCommand(
 		c.newStatusCommand(),
 		c.newDiffCommand(),

@@ -5,12 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/rest"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/ichorctl/adopt"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/address"
@@ -18,8 +21,8 @@ import (
 
 // importOptions holds the flags of the import command.
 type importOptions struct {
-	talosconfig, machines, dir string
-	withoutSecrets, topology   bool
+	talosconfig, machines, dir, site string
+	withoutSecrets, topology         bool
 }
 
 func (c *Call) newImportCommand() *cobra.Command {
@@ -44,6 +47,7 @@ func (c *Call) newImportCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&f.talosconfig, "talosconfig", "", "Path to the talosconfig (default $TALOSCONFIG or ~/.talos/config)")
 	cmd.Flags().StringVar(&f.machines, "machines", "", "Machine addresses to use if the Node addresses are not reachable")
+	cmd.Flags().StringVar(&f.site, "site", "", "Site through which a management cluster reaches the machines")
 	cmd.Flags().StringVarP(&f.dir, "output", "o", "", "Output directory (default: standard output)")
 	cmd.Flags().BoolVar(&f.withoutSecrets, "without-secrets", false, "Omit the Secret that contains the cluster secrets")
 	cmd.Flags().BoolVar(&f.topology, "topology", false, "Write one TalosTopology instead of a TalosCluster and TalosMachines")
@@ -65,7 +69,7 @@ func (c *Call) importCluster(ctx context.Context, name string, f *importOptions)
 	}
 	pool := talos.NewPool(talos.Options{})
 	defer pool.Close()
-	found, failed := adopt.Read(ctx, func(a string) adopt.API { return pool.Machine(a, credentials) }, addresses)
+	found, failed := adopt.Read(ctx, func(a string) adopt.API { return pool.Machine(a, credentials).Via(c.via) }, addresses)
 	for _, err := range failed {
 		fmt.Fprintf(c.Err, "skipped: %v\n", err)
 	}
@@ -73,6 +77,7 @@ func (c *Call) importCluster(ctx context.Context, name string, f *importOptions)
 	if err != nil {
 		return err
 	}
+	d.SetSite(v1alpha1.SiteName(f.site))
 	encode := d.Files
 	if f.topology {
 		encode = d.TopologyFiles
@@ -142,6 +147,9 @@ func loadCredentials(path string) (talos.Credentials, error) {
 func (c *Call) machineAddresses(ctx context.Context, named string) ([]string, error) {
 	if named != "" {
 		return address.Range(named)
+	}
+	if !c.via.IsDirect() {
+		c.flags.WithWrapConfigFn(func(cfg *rest.Config) *rest.Config { cfg.Proxy = http.ProxyURL(c.via.URL()); return cfg })
 	}
 	kube, err := c.open()
 	if err != nil {

@@ -57,6 +57,7 @@ func (c *Call) newInitCommand() *cobra.Command {
 	cmd.Flags().StringVar(&opts.Talos, "talos", "", "Talos version (default: the newest supported version that the machines run)")
 	cmd.Flags().StringVar(&opts.Kubernetes, "kubernetes", "",
 		"Kubernetes version (default: the newest minor version that the Talos version supports)")
+	cmd.Flags().StringVar(&opts.Site, "site", "", "Site through which a management cluster reaches the machines")
 	addons.addFlags(cmd, &opts.CNI)
 	return cmd
 }
@@ -79,7 +80,7 @@ func (c *Call) generateTopology(ctx context.Context, w scaffold.Options, machine
 	}
 	pool := talos.NewPool(talos.Options{})
 	defer pool.Close()
-	found, others := scaffold.Discover(ctx, func(a string) scaffold.API { return pool.Maintenance(a, "") }, addresses)
+	found, others := scaffold.Discover(ctx, func(a string) scaffold.API { return pool.Maintenance(a, "").Via(c.via) }, addresses)
 	c.reportSkipped(others)
 	if len(found) == 0 {
 		return errors.New("no usable machine in maintenance mode was found at these addresses")

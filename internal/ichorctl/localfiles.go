@@ -64,11 +64,13 @@ func (c *Call) loadLocal(ctx context.Context, f localFlags, only []string) (*loc
 		return nil, err
 	}
 	f.secrets, f.kubeconfig = cmp.Or(f.secrets, key.Name+"-secrets.yaml"), cmp.Or(f.kubeconfig, key.Name+".kubeconfig")
-	l := &localCluster{flags: f, manifests: files, Log: c.newLog(), Clock: c.Clock, Settle: f.settle}
+	l := &localCluster{flags: f, manifests: files, Via: c.via, Log: c.newLog(), Clock: c.Clock, Settle: f.settle}
 	if l.Objects, err = files.Settings(); err != nil {
 		return nil, err
 	}
-	l.Cluster = files.Previous(key).Cluster
+	if l.Cluster = files.Previous(key).Cluster; l.Cluster.Spec.ForProvider.Site != "" {
+		return nil, errors.New("a cluster that manages itself reaches its machines directly. Remove its site, and use --proxy for this command")
+	}
 	if err := l.loadKeys(files.FormVersion(key)); err != nil {
 		return nil, err
 	}
@@ -176,11 +178,19 @@ func (c *Call) confirmLocal(ctx context.Context, l *localCluster, plan []string)
 	return c.confirmPlan(ctx, l.Cluster.GetName(), plan, l.flags.yes, "This cannot be undone. Continue?")
 }
 
+func (c *Call) writeKubeconfig(l *localCluster, data []byte) error {
+	data, err := c.withProxy(data)
+	if err != nil {
+		return err
+	}
+	return replacePrivateFile(l.flags.kubeconfig, data)
+}
+
 // useCluster writes a kubeconfig that is valid for a day, and makes its cluster the management cluster of this call.
 func (c *Call) useCluster(l *localCluster) error {
 	data, err := l.Bundle.Kubeconfig(l.Cluster.GetName(), l.Cluster.Spec.ForProvider.Endpoint, connect.CredentialsTTL, c.Clock.Now())
 	if err == nil {
-		err = replacePrivateFile(l.flags.kubeconfig, data)
+		err = c.writeKubeconfig(l, data)
 	}
 	if err != nil {
 		return err
@@ -199,7 +209,7 @@ func (c *Call) finishLocal(ctx context.Context, l *localCluster) error {
 		return err
 	}
 	if data, err := c.getCredential(ctx, of, kubeconfig, ""); err == nil { // Without a connection Secret, the first one stays.
-		if err := replacePrivateFile(l.flags.kubeconfig, data); err != nil {
+		if err := c.writeKubeconfig(l, data); err != nil {
 			return err
 		}
 	}

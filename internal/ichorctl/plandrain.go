@@ -44,7 +44,7 @@ func (c *Call) drainBlockers(ctx context.Context, key types.NamespacedName, mach
 	if err := kube.Get(ctx, key, cluster); err != nil {
 		return nil, fmt.Errorf("cannot get TalosCluster %q: %w", key.Name, err)
 	}
-	workload, err := openWorkload(ctx, kube, cluster)
+	workload, err := c.openWorkload(ctx, cluster)
 	if err != nil {
 		return nil, err
 	}

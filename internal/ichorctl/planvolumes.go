@@ -25,7 +25,7 @@ func (c *Call) withLocalVolumes(
 	if err := c.kube.Get(ctx, key, cluster); err != nil {
 		return f, prefix + formatError(err)
 	}
-	w, err := openWorkload(ctx, c.kube, cluster)
+	w, err := c.openWorkload(ctx, cluster)
 	if err != nil {
 		return f, prefix + formatError(err)
 	}

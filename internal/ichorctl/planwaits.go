@@ -56,7 +56,7 @@ func (c *Call) firstFailedCheck(ctx context.Context, key types.NamespacedName) (
 	if err := c.kube.Get(ctx, key, cluster); err != nil || len(cluster.Spec.ForProvider.Rollout.Checks) == 0 {
 		return "", err
 	}
-	w, err := openWorkload(ctx, c.kube, cluster)
+	w, err := c.openWorkload(ctx, cluster)
 	if err != nil {
 		return "", err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -52,8 +53,8 @@ func (w workload) Kubernetes() (kubernetes.Interface, error) { return w.Interfac
 
 // openWorkload returns a client for the workload cluster. It takes only the server and the embedded certificates from the kubeconfig,
 // because a tenant can write that Secret, and a kubeconfig can name programs to run and local files to read.
-func openWorkload(ctx context.Context, kube client.WithWatch, c *v1alpha1.TalosCluster) (workload, error) {
-	data, err := readCredential(ctx, kube, c, kubeconfig)
+func (c *Call) openWorkload(ctx context.Context, of *v1alpha1.TalosCluster) (workload, error) {
+	data, err := readCredential(ctx, c.kube, of, kubeconfig)
 	if err != nil {
 		return workload{}, err
 	}
@@ -70,6 +71,9 @@ func openWorkload(ctx context.Context, kube client.WithWatch, c *v1alpha1.TalosC
 		Host: server.Server, Timeout: workloadTimeout, QPS: 50, Burst: 100,
 		CAData: server.CertificateAuthorityData, CertData: user.ClientCertificateData, KeyData: user.ClientKeyData,
 	}}
+	if !c.via.IsDirect() {
+		w.config.Proxy = http.ProxyURL(c.via.URL())
+	}
 	w.Interface, err = kubernetes.NewForConfig(w.config)
 	return w, err
 }

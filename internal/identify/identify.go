@@ -24,12 +24,17 @@ func Set(p *v1alpha1.TalosMachineParameters, id approval.Identity) {
 	p.MaintenanceFingerprint = id.MaintenanceFingerprint
 }
 
+// At returns the address of a claim.
+func At(site v1alpha1.SiteName, at string) string {
+	return identity.At(string(site), address.Normalize(at))
+}
+
 // Claim returns the claim of a TalosMachine.
 func Claim(m *v1alpha1.TalosMachine) identity.Claim {
 	p, uuid := m.Spec.ForProvider, m.ClaimedUUID()
 	removal, err := m.RemovalRecord()
 	return identity.Claim{
-		Namespace: m.GetNamespace(), Name: m.GetName(), Address: address.Normalize(p.Address), UUID: v1alpha1.PlainUUID(uuid), Qualified: uuid,
+		Namespace: m.GetNamespace(), Name: m.GetName(), Address: At(p.Site, p.Address), UUID: v1alpha1.PlainUUID(uuid), Qualified: uuid,
 		Confirmed: [2]string{p.UUID, m.Status.AtProvider.UUID}, Pin: m.PinnedHardwareAddress(), Observed: m.Status.AtProvider.HardwareAddresses,
 		IsApproved: p.Approved, IsRemoved: err == nil && removal != nil && removal.Completed,
 		IsEstablished: p.Approved && meta.GetExternalName(m) != "" && m.GetAnnotations()[v1alpha1.AnnotationJoined] != "",
@@ -69,7 +74,7 @@ func Recipient(m *v1alpha1.TalosMachine) identity.Recipient {
 	p := m.Spec.ForProvider
 	removal, err := m.RemovalRecord()
 	return identity.Recipient{
-		Name: m.GetName(), Cluster: m.ClusterName(), Role: string(p.Role), Identity: Of(p),
+		Name: m.GetName(), Cluster: m.ClusterName(), Role: string(p.Role), Site: string(p.Site), Identity: Of(p),
 		UID: string(m.GetUID()), IsApproved: p.Approved, IsDeleting: m.IsLeaving(), HasRemoval: err != nil || removal != nil,
 		Claimed: m.ClaimedUUID(),
 	}

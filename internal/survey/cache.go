@@ -213,8 +213,7 @@ func (c *Cache) buildEntry(
 	}
 	access, why := c.surveyor.openAccess(ctx, o)
 	if access == nil {
-		o.markDisconnected(why)
-		return newCacheEntry(now, o.facts(facts.Cache), nil, nil), nil
+		return newCacheEntry(now, o.disconnectedFacts(facts.Cache, why), nil, nil), nil
 	}
 	var queried []facts.Machine
 	for i := range o.machines {
@@ -227,6 +226,9 @@ func (c *Cache) buildEntry(
 		a = &clusterResponses{at: now, queried: queried}
 		a.observed, a.nodes = queryCluster(ctx, access, o.cluster, queried, facts.Cache, nodeSource{c.nodes(cluster), &c.surveyor.nodeLists})
 		a.idle = a.isClusterIdle()
+	}
+	if why := proxyFailure(a.observed); why != "" {
+		return newCacheEntry(now, o.disconnectedFacts(facts.Cache, why), nil, nil), nil
 	}
 	f, err := c.surveyor.withHold(ctx, cluster, a.facts(ctx, o))
 	return newCacheEntry(now, f, a, access), err

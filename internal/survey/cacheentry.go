@@ -22,7 +22,7 @@ type cacheEntry struct {
 	// indexByID maps each machine to its index in facts. relevant holds the indexes of the machines that affect other machines.
 	indexByID map[facts.MachineID]int
 	relevant  []int
-	// responses and access are nil if the cluster's clients could not be created.
+	// responses and access are nil if the cluster is disconnected.
 	responses *clusterResponses
 	access    Access
 	// outdated is true if a decision was made after the entry was built. A large cluster still serves such an entry for a grace period.
@@ -131,7 +131,7 @@ func (a *clusterResponses) isFresh(now time.Time, idleTTL time.Duration) bool {
 func (a *clusterResponses) isFor(machines []facts.Machine) bool {
 	return slices.EqualFunc(a.queried, machines, func(a, b facts.Machine) bool {
 		return a.ID == b.ID && a.Address == b.Address && a.Role == b.Role && a.UUID == b.UUID && a.HardwareAddress == b.HardwareAddress &&
-			a.MaintenanceAddress == b.MaintenanceAddress &&
+			a.MaintenanceAddress == b.MaintenanceAddress && a.SiteProblem == b.SiteProblem &&
 			a.Approved == b.Approved && a.Deleting == b.Deleting && a.Removed == b.Removed
 	})
 }

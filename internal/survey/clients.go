@@ -13,7 +13,9 @@ import (
 // New returns a Surveyor that connects to clusters through c. The reader must be uncached; see NewWith.
 func New(reader client.Reader, cached CachedReader, c *connect.Connector, clk clock.PassiveClock) *Surveyor {
 	s := NewWith(reader, cached, opener{c}, clk)
-	s.Maintenance = func(address, fingerprint string) Machine { return c.Maintenance(address, fingerprint) }
+	s.Maintenance = func(ctx context.Context, m *v1alpha1.TalosMachine, fingerprint string) (Machine, error) {
+		return c.Maintenance(ctx, m, fingerprint)
+	}
 	return s
 }
 

@@ -27,6 +27,8 @@ const (
 // A machineResponse holds the responses of one machine.
 type machineResponse struct {
 	live facts.Known[facts.Live]
+	// proxyErr is set if the proxy of the site has failed.
+	proxyErr error
 
 	// status, members and alarms are the responses of the machine's etcd member, if it was queried.
 	status  facts.Known[talos.EtcdStatus]
@@ -75,6 +77,9 @@ func queryMachine(ctx context.Context, a Access, m facts.Machine, source facts.S
 	if m.Removed {
 		return machineResponse{live: facts.Unknown[facts.Live]("its removal is complete, so it is no longer queried")}
 	}
+	if m.SiteProblem != "" {
+		return machineResponse{live: facts.Unknown[facts.Live](m.SiteProblem)}
+	}
 	ctx, cancel := context.WithTimeout(ctx, budgetOf(a.Machine(m.Address)))
 	defer cancel()
 
@@ -82,7 +87,9 @@ func queryMachine(ctx context.Context, a Access, m facts.Machine, source facts.S
 	id, err := locate(ctx, a, locator{
 		address: m.Address, maintenanceAddress: m.MaintenanceAddress, pin: talos.Pin{UUID: m.UUID, HardwareAddress: m.HardwareAddress},
 	})
-	if err != nil {
+	if talos.ClassOf(err) == talos.ProxyFailed {
+		return machineResponse{live: facts.Unknown[facts.Live](err.Error()), proxyErr: err}
+	} else if err != nil {
 		return machineResponse{live: facts.Unknown[facts.Live](err.Error())}
 	}
 	if id.mode == facts.Maintenance {
@@ -93,6 +100,15 @@ func queryMachine(ctx context.Context, a Access, m facts.Machine, source facts.S
 		response.live = facts.Of(WithoutBuild(live))
 	}
 	return response
+}
+
+// proxyFailure returns the first failure of the proxy, or an empty string. It invalidates all responses: next to machines that have
+// responded, the others would appear to be dead.
+func proxyFailure(seen []machineResponse) string {
+	if s, ok := facts.Find(seen, func(s machineResponse) bool { return s.proxyErr != nil }); ok {
+		return talos.CauseOf(s.proxyErr)
+	}
+	return ""
 }
 
 // WithoutBuild gives a machine the Talos release that its image is built from. A version with a suffix would count as an earlier one.

@@ -47,7 +47,7 @@ func locate(ctx context.Context, a Access, l locator) (located, error) {
 // identifyAtMaintenanceAddress accepts only the pinned machine in maintenance mode. err is the reason why it was not found at its address.
 func identifyAtMaintenanceAddress(ctx context.Context, a Access, l locator, err error) (located, error) {
 	switch id, other := identifyAt(ctx, a, l.maintenanceAddress, l); {
-	case talos.ClassOf(other) == talos.FingerprintMismatch:
+	case talos.ClassOf(other) == talos.FingerprintMismatch, talos.ClassOf(other) == talos.ProxyFailed:
 		return located{}, other
 	case other != nil:
 		return located{}, fmt.Errorf("%w. It is not at its maintenance address %q either: %s", err, l.maintenanceAddress, talos.CauseOf(other))
@@ -110,8 +110,10 @@ func (s *Surveyor) IdentifyBlank(ctx context.Context, m *v1alpha1.TalosMachine) 
 	}
 	ctx, cancel := context.WithTimeout(ctx, blankBudget)
 	defer cancel()
-	api := s.Maintenance(m.MaintenanceAddress(), pinnedFingerprint(m))
-	uuid, err := talos.Pin{}.Identify(ctx, api)
+	api, err := s.Maintenance(ctx, m, pinnedFingerprint(m))
+	if err == nil {
+		uuid, err = talos.Pin{}.Identify(ctx, api)
+	}
 	if err != nil {
 		return "", nil, false
 	}

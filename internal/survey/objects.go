@@ -35,9 +35,6 @@ type objects struct {
 	cluster    *v1alpha1.TalosCluster
 	clusterWhy string
 
-	// disconnected is true if the clients of the cluster could not be created.
-	disconnected bool
-
 	// failedCheck describes the rollout check that fails, or is empty.
 	failedCheck string
 
@@ -132,7 +129,9 @@ func (o *objects) add(members []*v1alpha1.TalosMachine, claimants ...*v1alpha1.T
 		if err != nil {
 			return err
 		}
-		f.Install = installOf(m, &f, o.takenAt)
+		if f.Install = installOf(m, &f, o.takenAt); o.cluster != nil {
+			f.SiteProblem = SiteProblem(o.cluster, m)
+		}
 		o.machines, o.claims = append(o.machines, f), append(o.claims, identify.Claim(m))
 	}
 	for _, m := range claimants {
@@ -155,7 +154,6 @@ func (o *objects) facts(source facts.Source) facts.Cluster {
 		TakenAt:      o.takenAt,
 		DesiredCount: facts.Unknown[int](o.clusterWhy),
 		Gone:         o.cluster == nil,
-		Disconnected: o.disconnected,
 		Machines:     o.machines,
 		Rollout:      rolloutPolicyOf(o.cluster, o.machines, o.takenAt),
 		Etcd:         facts.Etcd{Alarms: facts.Unknown[[]facts.Alarm]("no etcd member was queried")},
@@ -222,10 +220,18 @@ func (o *objects) markChecksUnknown(why string) {
 	}
 }
 
-// markDisconnected records why the clients of the cluster could not be created.
-func (o *objects) markDisconnected(why string) {
-	o.disconnected = true
+// disconnectedFacts returns the facts of a cluster whose machines cannot be queried.
+func (o *objects) disconnectedFacts(source facts.Source, why string) facts.Cluster {
 	o.markUnknown(why)
+	f := o.facts(source)
+	f.Disconnected = true
+	return f
+}
+
+// siteProblem returns why the route of the cluster does not lead to a machine, or an empty string.
+func (o *objects) siteProblem(id facts.MachineID) string {
+	m, _ := facts.Find(o.machines, func(m facts.Machine) bool { return m.ID == id })
+	return m.SiteProblem
 }
 
 // markUnknown marks the state of every machine and its Node as unknown, with a reason.
@@ -265,6 +271,14 @@ func SetSpecFacts(f *facts.Machine, m *v1alpha1.TalosMachine) {
 	f.Disposable, f.HasVM = p.Reset.Disposable, notes[topology.AnnotationVM] != ""
 	f.ImageVersion, f.PinnedTalos = notes[topology.AnnotationImageVersion], versions.Pin(m)
 	f.Rejoin = strings.ToLower(notes[v1alpha1.AnnotationRejoin])
+}
+
+// SiteProblem returns why the route of a cluster does not lead to one of its machines, or an empty string.
+func SiteProblem(c *v1alpha1.TalosCluster, m *v1alpha1.TalosMachine) string {
+	if own, other := m.Spec.ForProvider.Site, c.Spec.ForProvider.Site; own != other {
+		return fmt.Sprintf("its site is %q, but that of its cluster is %q. Give both the same spec.forProvider.site", own, other)
+	}
+	return ""
 }
 
 // SpecFacts returns the facts that the spec and the annotations of a TalosMachine determine.

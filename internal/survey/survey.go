@@ -15,6 +15,7 @@
 package survey
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -123,7 +124,7 @@ type Surveyor struct {
 	// Settle is DaemonSetReader.Settle. It must be set before the first survey.
 	Settle time.Duration
 	// Maintenance connects to a machine without a cluster. If it is nil, the identity of such a machine stays unknown.
-	Maintenance func(address, fingerprint string) Machine
+	Maintenance func(ctx context.Context, m *v1alpha1.TalosMachine, fingerprint string) (Machine, error)
 
 	reader client.Reader
 	open   Opener
@@ -160,9 +161,8 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 		return facts.Cluster{}, err
 	}
 	access, why := s.openAccess(ctx, o)
-	if access == nil {
-		o.markDisconnected(why)
-		return o.facts(facts.Survey), nil
+	if why = cmp.Or(why, o.siteProblem(target)); why != "" {
+		return o.disconnectedFacts(facts.Survey, why), nil
 	}
 	if o.pausedTopology, err = pausedTopology(ctx, s.reader, o.cluster); err != nil {
 		return facts.Cluster{}, err
@@ -176,7 +176,11 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	}
 
 	doubtful := o.possibleNameConflicts(nodes, asked, target)
-	etcd := o.recordResponses(slices.Concat(asked, doubtful), append(seen, queryMachines(ctx, access, doubtful, facts.Survey)...))
+	seen = append(seen, queryMachines(ctx, access, doubtful, facts.Survey)...)
+	if why := proxyFailure(seen); why != "" {
+		return o.disconnectedFacts(facts.Survey, why), nil
+	}
+	etcd := o.recordResponses(slices.Concat(asked, doubtful), seen)
 	if err := s.addClaimsOfLiveUUIDs(ctx, o); err != nil {
 		return facts.Cluster{}, err
 	}

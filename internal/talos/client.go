@@ -9,6 +9,8 @@ import (
 
 	machineapi "github.com/siderolabs/talos/pkg/machinery/api/machine"
 	"google.golang.org/grpc"
+
+	"github.com/maesh/provider-ichor/internal/route"
 )
 
 // A Client calls the Talos API of one machine at its address. It does not own a connection, so it does not need to be closed and is cheap
@@ -34,6 +36,13 @@ func (c *Client) WithTimeouts(request, dial time.Duration) *Client {
 	if dial > 0 {
 		d.dial = dial
 	}
+	return &d
+}
+
+// Via returns a copy of the client that connects over a route.
+func (c *Client) Via(r route.Route) *Client {
+	d := *c
+	d.key.via = r
 	return &d
 }
 
@@ -127,7 +136,8 @@ func (c *Client) newError(op string, class Class, cause error) error {
 // gone down without closing the connection.
 func breaksConnection(c Class) bool {
 	switch c {
-	case Unreachable, Timeout, WrongCluster, CertificateRequired, ClockSkew, NameMismatch, FingerprintMismatch, BadCredentials, Ambiguous:
+	case Unreachable, Timeout, WrongCluster, CertificateRequired, ClockSkew, NameMismatch, FingerprintMismatch, BadCredentials, Ambiguous,
+		ProxyFailed:
 		return true
 	default:
 		return false

@@ -12,6 +12,8 @@ import (
 	"github.com/siderolabs/talos/pkg/machinery/constants"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/maesh/provider-ichor/internal/route"
 )
 
 // A Class categorizes an error for the caller. The zero value means that the error is nil or does not come from this package.
@@ -66,6 +68,8 @@ const (
 	Other
 	// Partial means that a write has failed after it may have changed the machine.
 	Partial
+	// ProxyFailed means that the proxy of the site did not try to reach the machine. If the call was a write, it was not sent.
+	ProxyFailed
 )
 
 var classNames = map[Class]string{
@@ -74,7 +78,7 @@ var classNames = map[Class]string{
 	BadCredentials: "BadCredentials", Denied: "Denied", NotReady: "NotReady", NotFound: "NotFound",
 	AlreadyExists: "AlreadyExists", NoLeader: "NoLeader", IsLearner: "IsLearner", LastMember: "LastMember",
 	EtcdUnhealthy: "EtcdUnhealthy", Unimplemented: "Unimplemented", Rejected: "Rejected", Ambiguous: "Ambiguous",
-	Canceled: "Canceled", Other: "Other", Partial: "Partial",
+	Canceled: "Canceled", Other: "Other", Partial: "Partial", ProxyFailed: "ProxyFailed",
 }
 
 // String returns the name of the class.
@@ -149,6 +153,9 @@ func classify(err error, a attempt) (Class, error) {
 	if code == codes.Unavailable && !a.sent {
 		// This text is generated locally, so it needs no redaction. Redaction would also remove the fingerprints, which users need.
 		text = describeConnectionError(normalizeMessage(text))
+		if strings.HasPrefix(text, dialErrorPrefix+route.FailurePrefix) {
+			return ProxyFailed, errors.New(strings.TrimPrefix(text, dialErrorPrefix))
+		}
 		return classOfConnection(text, a.maintenance), errors.New(text)
 	}
 	class := classOfResponse(code, text)

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/stats"
 
+	"github.com/maesh/provider-ichor/internal/route"
 	"github.com/maesh/provider-ichor/internal/talos/address"
 )
 
@@ -65,6 +66,7 @@ const sweepsPerIdleTimeout = 4
 // A connKey identifies a connection. It excludes the client certificate, so that a connection with a renewed certificate replaces the old
 // connection.
 type connKey struct {
+	via         route.Route
 	address     address.Address
 	maintenance bool
 	// trust identifies how the server is authenticated: by the digest of a CA, or by the pinned fingerprint.
@@ -238,13 +240,13 @@ func (p *Pool) open(c *Client) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	dialer := dial
+	dial := c.dialer()
 	if c.key.session != nil {
-		dialer = dialOnce()
+		dial = dial.once()
 	}
 	cc, err := grpc.NewClient("passthrough:///"+c.key.address.Endpoint(),
 		grpc.WithTransportCredentials(newPromptTLS(tlsConfig)),
-		grpc.WithContextDialer(dialer),
+		grpc.WithContextDialer(dial),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(constants.GRPCMaxMessageSize)),
 		grpc.WithIdleTimeout(p.options.IdleTimeout),
 		// Thousands of connections are idle most of the time, and each would hold a 32 KiB read buffer.

@@ -42,8 +42,8 @@ func (s *sessionState) hasEnded() bool {
 	return s != nil && (s.closed || (s.conn != nil && s.conn.dropped))
 }
 
-// dialOnce returns a dialer that connects only once. gRPC otherwise replaces a broken transport without notice, even within one call.
-func dialOnce() func(context.Context, string) (net.Conn, error) {
+// once returns a dialer that connects only once. gRPC otherwise replaces a broken transport without notice, even within one call.
+func (dial dialer) once() dialer {
 	var dialed atomic.Bool
 	return func(ctx context.Context, endpoint string) (net.Conn, error) {
 		if dialed.Swap(true) {

@@ -10,13 +10,17 @@ import (
 	"google.golang.org/grpc/credentials"
 )
 
-// dial connects directly and ignores proxy environment variables, because a proxy usually cannot reach machines on a private network.
+// A dialer opens the transport of a connection.
+type dialer func(ctx context.Context, endpoint string) (net.Conn, error)
+
+// dialer ignores proxy environment variables, because such a proxy usually cannot reach machines on a private network. A silent proxy
+// fails before the dial timeout ends, so that it is not mistaken for a silent machine.
 //
-// It detects dead peers with TCP keepalives, sent after 10 s of inactivity and then every 5 s. HTTP/2 pings are not used: the Talos API
-// closes the connection after more than two pings in five minutes, which would interrupt long calls such as leaving etcd.
-func dial(ctx context.Context, endpoint string) (net.Conn, error) {
-	d := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 3}}
-	return d.DialContext(ctx, "tcp", endpoint)
+// HTTP/2 pings are not used to detect dead peers: the Talos API closes the connection after more than two pings in five minutes, which
+// would interrupt long calls such as leaving etcd.
+func (c *Client) dialer() dialer {
+	via, patience := c.key.via, c.dial*4/5
+	return func(ctx context.Context, endpoint string) (net.Conn, error) { return via.Dial(ctx, endpoint, patience) }
 }
 
 // promptTLS completes the TLS handshake only after the server has sent its first byte.

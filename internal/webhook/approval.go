@@ -65,37 +65,48 @@ func (a approvalHandler) Handle(_ context.Context, req admission.Request) admiss
 			return admission.Errored(http.StatusBadRequest, fmt.Errorf("cannot determine which machines the request approves: %w", err))
 		}
 	}
-	verdict, m := approval.Evaluate(approval.Write{
+	w := approval.Write{
 		Before:     before.approvedMachines(),
 		After:      after.approvedMachines(),
 		Authorized: a.authorized,
 		Origin:     after.origin(options.FieldManager),
-		IsApplied:  func(m approval.Machine) bool { return after.isAppliedBy(options.FieldManager, m, "approved") },
-		IsMaintenanceAddressApplied: func(m approval.Machine) bool {
-			return after.isAppliedBy(options.FieldManager, m, "maintenanceAddress")
-		},
-	})
+		IsApplied:  func(m approval.Machine, field string) bool { return after.isAppliedBy(options.FieldManager, m, field) },
+	}
+	if field := after.extendedField(&before); field != "" && !w.MayExtend() {
+		return denied(reasons.MayNotApprove, "This request would change %s, which selects the machines that the provider contacts. That "+
+			"requires the verb approve on talosmachines.%s in namespace %q, and a Composition cannot do it. Have a user with that permission "+
+			"make the change", field, v1alpha1.Group, after.namespace())
+	}
+	return respond(w, &after, req.UserInfo.Username)
+}
+
+// respond returns the verdict on the approvals of a write.
+func respond(w approval.Write, after *document, user string) admission.Response {
+	verdict, m := approval.Evaluate(w)
 	subject := fmt.Sprintf("machine %q at %s", m.Name, m.Address)
 	switch verdict {
 	case approval.Admitted:
 		return admission.Allowed("")
 	case approval.Unauthorized:
 		advice := "Omit approved, and have a user with that permission set it"
-		if slices.ContainsFunc(before.approvedMachines(), func(b approval.Machine) bool { return b.Name == m.Name }) {
-			advice = "The existing approval only covers the old values. Keep its addresses, uuid, maintenanceFingerprint and role unchanged, or " +
-				"have a user with that permission change them"
+		if slices.ContainsFunc(w.Before, func(b approval.Machine) bool { return b.Name == m.Name }) {
+			advice = "The existing approval only covers the old values. Keep its site, addresses, uuid, maintenanceFingerprint and role " +
+				"unchanged, or have a user with that permission change them"
 		}
 		return denied(reasons.MayNotApprove, "This request would approve %s, which gives the machine the keys of its cluster. Approval "+
 			"requires the verb approve on talosmachines.%s in namespace %q, and user %q does not have that permission. %s",
-			subject, v1alpha1.Group, after.namespace(), req.UserInfo.Username, advice)
+			subject, v1alpha1.Group, after.namespace(), user, advice)
 	case approval.NotInTopology:
 		return denied(reasons.ApprovalNotDeclared, "This request would approve %s, but the topology does not approve it. The existing "+
 			"approval was set outside the topology and only covers the old values. Set approved: true for the machine in the topology, "+
 			"which requires permission to approve machines, or undo the change", subject)
-	case approval.ForeignMaintenanceAddress:
-		return asInvalid(denied(reasons.ApprovalNotDeclared, "This request would approve %s, but its maintenanceAddress %s was set outside "+
-			"the topology, and the configuration would be sent there. Remove maintenanceAddress from %s %q",
-			subject, m.MaintenanceAddress, after.Kind, after.Metadata.Name))
+	case approval.ForeignMaintenanceAddress, approval.ForeignSite:
+		field, value := "maintenanceAddress", m.MaintenanceAddress
+		if verdict == approval.ForeignSite {
+			field, value = "site", m.Site
+		}
+		return asInvalid(denied(reasons.ApprovalNotDeclared, "This request would approve %s, but its %s %s was set outside the topology, "+
+			"and the configuration would be sent there. Remove %[2]s from %[4]s %[5]q", subject, field, value, after.Kind, after.Metadata.Name))
 	case approval.Composed:
 	}
 	return denied(reasons.ApprovalComposed, "A Composition would approve %s, but the approval cannot be attributed to a user. Omit "+
@@ -113,6 +124,7 @@ type document struct {
 	Metadata        metav1.ObjectMeta `json:"metadata"`
 	Spec            struct {
 		ForProvider   *v1alpha1.TalosMachineParameters `json:"forProvider"`
+		Site          v1alpha1.SiteName                `json:"site"`
 		ControlPlanes topology.ControlPlanes           `json:"controlPlanes"`
 		Pools         []topology.Pool                  `json:"pools"`
 		Machines      []v1alpha1.InventoryMachine      `json:"machines"`
@@ -131,11 +143,19 @@ func (d *document) namespace() string {
 	return d.Metadata.Namespace
 }
 
+// extendedField returns a changed field that gives existing approvals another meaning, or an empty string. before is empty for a new object.
+func (d *document) extendedField(before *document) string {
+	if before.Kind != "" && before.Spec.Site != d.Spec.Site {
+		return "spec.site"
+	}
+	return ""
+}
+
 // approvedMachines returns the machines that the document approves.
 func (d *document) approvedMachines() []approval.Machine {
 	var out []approval.Machine
 	if p := d.Spec.ForProvider; p != nil && p.Approved {
-		m := approval.Machine{Name: d.Metadata.Name, Role: string(p.Role), Identity: identify.Of(*p)}
+		m := approval.Machine{Name: d.Metadata.Name, Role: string(p.Role), Site: string(p.Site), Identity: identify.Of(*p)}
 		if p.ClusterRef != nil {
 			m.Cluster = p.ClusterRef.Name
 		}

@@ -250,6 +250,63 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                 type: object
+              sites:
+                description: |-
+                  Sites lists the networks that the provider reaches through a proxy. A cluster selects one with its field site, regardless of its
+                  providerConfigRef. Only one ClusterProviderConfig may define a name. Default: none.
+                items:
+                  description: A Site is a network behind a proxy. Each site has its
+                    own addresses, which other sites may use too.
+                  properties:
+                    name:
+                      description: Name identifies the site. Required.
+                      maxLength: 63
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                    namespaces:
+                      description: Namespaces lists the namespaces that may use the
+                        site, or has the entry "*" for all of them. Required.
+                      items:
+                        maxLength: 63
+                        type: string
+                      maxItems: 256
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: set
+                    proxy:
+                      description: |-
+                        Proxy is the URL of a SOCKS5 or HTTP CONNECT proxy for the Talos and Kubernetes APIs, such as socks5://edge-1.tunnels:1080. TLS and
+                        the identity checks still end at the machine. The proxy resolves hostnames. Required.
+                      maxLength: 300
+                      type: string
+                      x-kubernetes-validations:
+                      - message: must be a socks5, http or https URL with a port and
+                          without credentials, such as socks5://192.0.2.1:1080
+                        rule: self.matches('^(socks5|https?)://([-0-9A-Za-z.]+|[[][0-9A-Fa-f:.]+[]]):[0-9]{1,5}/?$')
+                    secretRef:
+                      description: 'SecretRef references a Secret with the keys username
+                        and password for the proxy. Default: no credentials.'
+                      properties:
+                        name:
+                          description: Name of the secret.
+                          type: string
+                        namespace:
+                          description: Namespace of the secret.
+                          type: string
+                      required:
+                      - name
+                      - namespace
+                      type: object
+                  required:
+                  - name
+                  - namespaces
+                  - proxy
+                  type: object
+                maxItems: 1024
+                type: array
+                x-kubernetes-list-map-keys:
+                - name
+                x-kubernetes-list-type: map
               snapshotPolicy:
                 description: |-
                   SnapshotPolicy restricts the S3 endpoints of all namespaced ProviderConfigs. If several ClusterProviderConfigs have a policy, each

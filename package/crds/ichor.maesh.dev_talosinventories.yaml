@@ -155,6 +155,13 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              site:
+                description: |-
+                  Site selects an entry in spec.sites of a ClusterProviderConfig. Only clusters of that site can use the machines. A change requires
+                  permission to approve machines. Default: the provider connects directly.
+                maxLength: 63
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                type: string
             type: object
           status:
             description: A TalosInventoryStatus represents the observed state of a

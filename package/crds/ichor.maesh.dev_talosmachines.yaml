@@ -697,6 +697,12 @@ spec:
                             such as 10%
                           rule: 'type(self) == int ? self >= 1 && self <= 1000 : self.matches(''^([1-9][0-9]?|100)%$'')'
                     type: object
+                  site:
+                    description: 'Site is the site that the addresses belong to. It
+                      must be that of the TalosCluster. Default: none.'
+                    maxLength: 63
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
                   unreachable:
                     description: Unreachable configures how a removal handles a machine
                       that is unreachable.

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/decide/identity"
 	"github.com/maesh/provider-ichor/internal/decide/machinepolicy"
 	"github.com/maesh/provider-ichor/internal/identify"
@@ -38,9 +39,7 @@ type talosAPI interface {
 }
 
 // observeMachines returns the status of each listed machine. It queries only the machines that no TalosMachine has claimed.
-func (r *reconciler) observeMachines(
-	ctx context.Context, namespace string, listed []v1alpha1.InventoryMachine, before ...v1alpha1.InventoryMachineStatus,
-) ([]v1alpha1.InventoryMachineStatus, error) {
+func (r *reconciler) observeMachines(ctx context.Context, inventory *v1alpha1.TalosInventory) ([]v1alpha1.InventoryMachineStatus, error) {
 	machines := &v1alpha1.TalosMachineList{}
 	if err := r.kube.List(ctx, machines); err != nil {
 		return nil, fmt.Errorf("cannot list TalosMachines: %w", err)
@@ -49,7 +48,8 @@ func (r *reconciler) observeMachines(
 	if err != nil {
 		return nil, err
 	}
-	claims := claimIndex{identify.Index(machines.Items...), namespace}
+	listed, claims := inventory.Spec.Machines, claimIndex{identify.Index(machines.Items...), inventory.GetNamespace(), inventory.Spec.Site}
+	via, routeErr := connect.RouteTo(ctx, r.reader, claims.namespace, claims.site)
 	out := make([]v1alpha1.InventoryMachineStatus, len(listed))
 	var g errgroup.Group
 	g.SetLimit(maxConcurrentProbes)
@@ -61,15 +61,17 @@ func (r *reconciler) observeMachines(
 				out[i].State, out[i].TakenBy = v1alpha1.InventoryTaken, by
 			} else if v := machinepolicy.Check(policies, subject); v != nil {
 				out[i].State, out[i].Message = v1alpha1.InventoryRefused, strings.ReplaceAll(v.Message, "spec.forProvider.", "")
+			} else if routeErr != nil {
+				out[i].State, out[i].Message = v1alpha1.InventoryUnreachable, routeErr.Error()
 			} else {
-				probeMachine(ctx, r.open(cmp.Or(m.MaintenanceAddress, m.Address), m.MaintenanceFingerprint), m, claims, &out[i])
+				probeMachine(ctx, r.open(via, cmp.Or(m.MaintenanceAddress, m.Address), m.MaintenanceFingerprint), m, claims, &out[i])
 			}
 			return nil
 		})
 	}
 	_ = g.Wait() // Query errors are reported in the state of each machine.
 	refuseDuplicates(out)
-	trackKeptVolumes(out, before, machines.Items)
+	trackKeptVolumes(out, inventory.Status.Machines, machines.Items)
 	return out, ctx.Err()
 }
 
@@ -78,11 +80,12 @@ type claimIndex struct {
 	identity.Index
 
 	namespace string
+	site      v1alpha1.SiteName
 }
 
 // offer returns the claim of a machine in an inventory. Any argument may be empty.
 func (c claimIndex) offer(at, uuid string, hardware ...string) identity.Claim {
-	return identity.Claim{Namespace: c.namespace, Address: address.Normalize(at), UUID: strings.ToLower(uuid), Observed: hardware}
+	return identity.Claim{Namespace: c.namespace, Address: identify.At(c.site, at), UUID: strings.ToLower(uuid), Observed: hardware}
 }
 
 // claimedBy returns the TalosMachine that claims the address or the pins of an entry, or an empty string.

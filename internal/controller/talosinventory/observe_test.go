@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/route"
 	"github.com/maesh/provider-ichor/internal/talos"
 )
 
@@ -68,7 +69,7 @@ func newReconciler(t *testing.T, machines map[string]blank, objects ...client.Ob
 			},
 		},
 	).Build()
-	return &reconciler{kube: kube, reader: kube, poll: time.Minute, open: func(address, _ string) talosAPI {
+	return &reconciler{kube: kube, reader: kube, poll: time.Minute, open: func(_ route.Route, address, _ string) talosAPI {
 		m, there := machines[address]
 		if !there {
 			t.Errorf("%s was asked", address)
@@ -222,7 +223,8 @@ func TestObserveMachines(t *testing.T) {
 			for i := range tc.listed {
 				tc.listed[i].Name = string(rune('a' + i))
 			}
-			machines, err := r.observeMachines(t.Context(), "own", tc.listed)
+			machines, err := r.observeMachines(t.Context(),
+				&v1alpha1.TalosInventory{Namespace: "own", Spec: v1alpha1.TalosInventorySpec{Machines: tc.listed}})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -22,6 +22,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
 	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
+	"github.com/maesh/provider-ichor/internal/route"
 )
 
 const name = "talosinventory." + v1alpha1.Group
@@ -31,7 +32,9 @@ func Setup(mgr ctrl.Manager, o wiring.Options) error {
 	o.MaxConcurrentReconciles = min(o.MaxConcurrentReconciles, ratelimit.FewWorkers)
 	r := &reconciler{
 		kube: mgr.GetClient(), reader: mgr.GetAPIReader(), poll: o.PollInterval,
-		open: func(address, fingerprint string) talosAPI { return o.Pool.Maintenance(address, fingerprint) },
+		open: func(via route.Route, address, fingerprint string) talosAPI {
+			return o.Pool.Maintenance(address, fingerprint).Via(via)
+		},
 	}
 	err := ctrl.NewControllerManagedBy(mgr).
 		Named(name).
@@ -55,7 +58,7 @@ type reconciler struct {
 	// reader is uncached.
 	reader client.Reader
 	poll   time.Duration
-	open   func(address, fingerprint string) talosAPI
+	open   func(via route.Route, address, fingerprint string) talosAPI
 }
 
 // Reconcile observes the machines of one inventory and updates its status if it has changed.
@@ -65,7 +68,7 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 		return reconcile.Result{}, client.IgnoreNotFound(err)
 	}
 	before := inventory.Status.DeepCopy()
-	machines, err := r.observeMachines(ctx, inventory.GetNamespace(), inventory.Spec.Machines, before.Machines...)
+	machines, err := r.observeMachines(ctx, inventory)
 	if err != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot observe the machines of TalosInventory %q: %w", req.Name, err)
 	}
@@ -103,10 +106,11 @@ func (r *reconciler) inventoriesForMachine(ctx context.Context, o client.Object)
 	if err := r.kube.List(ctx, l); err != nil || !ok {
 		return nil // The next poll detects the change.
 	}
-	claims := claimIndex{identify.Index(*m), m.GetNamespace()}
+	index := identify.Index(*m)
 	var requests []reconcile.Request
 	for i := range l.Items {
 		inventory := &l.Items[i]
+		claims := claimIndex{index, m.GetNamespace(), inventory.Spec.Site}
 		if slices.ContainsFunc(
 			inventory.Spec.Machines,
 			func(e v1alpha1.InventoryMachine) bool { return claimedBy(claims, e) != "" },

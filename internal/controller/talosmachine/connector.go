@@ -15,6 +15,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
+	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 // A connector creates the external client for each reconcile of a machine.
@@ -70,8 +71,13 @@ func (c *connector) open(ctx context.Context, mg *v1alpha1.TalosMachine) (*exter
 		return nil, fmt.Errorf("cannot get the TalosCluster: %w", err)
 	}
 	e.cluster = cluster
+	if problem := survey.SiteProblem(cluster, mg); problem != "" {
+		e.connectErr = errors.New(problem)
+		return e, nil
+	}
 	clients, err := c.openCluster(ctx, cluster, meta.WasDeleted(mg))
-	if notReady := (*connect.NotReadyError)(nil); errors.As(err, &notReady) {
+	// A machine that was never configured can be deleted although its site is not defined.
+	if errors.As(err, new(*connect.NotReadyError)) || (err != nil && meta.WasDeleted(mg) && mg.Spec.ForProvider.Site != "") {
 		e.connectErr = err
 		return e, nil
 	}

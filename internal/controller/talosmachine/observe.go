@@ -261,8 +261,12 @@ func (e *external) cachedFacts(ctx context.Context, mg *v1alpha1.TalosMachine, f
 func (e *external) observeUnreachable(ctx context.Context, mg *v1alpha1.TalosMachine, cause error) (err error) {
 	f, _ := e.cache.Cluster(ctx, mg.ClusterKey(), 0) // The machine's own error matters more.
 	f = f.WithMachine(idOf(mg), func(m *facts.Machine) { e.cache.RefreshNode(mg.ClusterKey(), m, mg) })
-	class := talos.ClassOf(cause) // After an upgrade, Talos 1.14 denies all calls for some seconds.
-	if !mg.Spec.ForProvider.OutOfService && (class == talos.Unreachable || class == talos.Timeout || e.observed.locked) {
+	if talos.ClassOf(cause) == talos.ProxyFailed { // The cached Node may be outdated, and must not start a repair.
+		f = f.WithMachine(idOf(mg), func(m *facts.Machine) { m.Node = facts.Unknown[facts.Node](cause.Error()) })
+	}
+	isSilent := slices.Contains([]talos.Class{talos.Unreachable, talos.Timeout, talos.ProxyFailed}, talos.ClassOf(cause))
+	// After an upgrade, Talos 1.14 denies all calls for some seconds.
+	if !mg.Spec.ForProvider.OutOfService && (isSilent || e.observed.locked) {
 		api := e.clients.Machine(mg.Spec.ForProvider.Address)
 		e.watches.Machines.AwaitReturn(mg, func(ctx context.Context) error { //nolint:contextcheck // The probe outlives the reconcile.
 			_, err := api.System(ctx)

@@ -10,6 +10,8 @@ type Machine struct {
 	Cluster string
 	// Role is the machine role: control plane or worker.
 	Role string
+	// Site is the site of its addresses, or empty.
+	Site string
 	Identity
 }
 
@@ -55,13 +57,14 @@ type Write struct {
 	Authorized bool
 	// Origin is the kind of writer.
 	Origin Origin
-	// IsApplied reports whether the writer itself applied the approval of a machine. Server-side apply merges with existing fields, so an
-	// approval for an old address could otherwise carry over to a new address from a topology.
-	IsApplied func(Machine) bool
-	// IsMaintenanceAddressApplied reports the same for the maintenance address. The address is optional, so a value that another writer set
-	// before the approval would otherwise remain, and receive the configuration.
-	IsMaintenanceAddressApplied func(Machine) bool
+	// IsApplied reports whether the writer itself applied a field of a machine. Server-side apply merges with existing fields, so an
+	// approval for an old address could otherwise carry over to a new address from a topology. An optional field that another writer set
+	// before the approval would remain, and redirect the configuration.
+	IsApplied func(m Machine, field string) bool
 }
+
+// MayExtend reports whether the writer may point the provider at other addresses, which takes the same permission as an approval.
+func (w Write) MayExtend() bool { return w.Authorized && w.Origin != Composition }
 
 // A Verdict is the result of evaluating a write.
 type Verdict int
@@ -78,6 +81,8 @@ const (
 	Composed
 	// ForeignMaintenanceAddress means that the write would approve a maintenance address that the topology does not specify.
 	ForeignMaintenanceAddress
+	// ForeignSite means the same for a site.
+	ForeignSite
 )
 
 // Evaluate returns the verdict on a write, and the first machine that the write may not approve.
@@ -89,10 +94,12 @@ func Evaluate(w Write) (Verdict, Machine) {
 		case w.Origin == Direct:
 		case w.Origin != Topology:
 			return Composed, m
-		case !w.IsApplied(m):
+		case !w.IsApplied(m, "approved"):
 			return NotInTopology, m
-		case m.MaintenanceAddress != "" && !w.IsMaintenanceAddressApplied(m):
+		case m.MaintenanceAddress != "" && !w.IsApplied(m, "maintenanceAddress"):
 			return ForeignMaintenanceAddress, m
+		case m.Site != "" && !w.IsApplied(m, "site"):
+			return ForeignSite, m
 		}
 	}
 	return Admitted, Machine{}

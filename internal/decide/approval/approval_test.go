@@ -2,6 +2,7 @@ package approval
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,8 +21,10 @@ func TestEvaluate(t *testing.T) {
 		Machine Machine
 	}
 	admitted := answer{Verdict: Admitted}
-	never := func(Machine) bool { return false }
-	only := func(said Machine) func(Machine) bool { return func(m Machine) bool { return m == said } }
+	never := func(Machine, string) bool { return false }
+	only := func(said Machine, but ...string) func(Machine, string) bool {
+		return func(m Machine, field string) bool { return m == said && !slices.Contains(but, field) }
+	}
 	with := func(change func(*Machine)) Machine {
 		m := one
 		change(&m)
@@ -132,13 +135,13 @@ func TestEvaluate(t *testing.T) {
 		"MaintenanceAddressOfTopology": {
 			reason: "A topology can approve the maintenance address that it specifies.",
 			write: Write{
-				Origin: Topology, After: []Machine{leased}, Authorized: true, IsApplied: only(leased), IsMaintenanceAddressApplied: only(leased),
+				Origin: Topology, After: []Machine{leased}, Authorized: true, IsApplied: only(leased),
 			},
 			want: admitted,
 		},
 		"MaintenanceAddressOfAnotherWriter": {
 			reason: "The approval of a topology must not be merged with a maintenance address that a tenant has set.",
-			write:  Write{Origin: Topology, After: []Machine{leased}, Authorized: true, IsApplied: only(leased), IsMaintenanceAddressApplied: never},
+			write:  Write{Origin: Topology, After: []Machine{leased}, Authorized: true, IsApplied: only(leased, "maintenanceAddress")},
 			want:   answer{ForeignMaintenanceAddress, leased},
 		},
 		"ForgedTopology": {
@@ -178,5 +181,22 @@ func TestDifferenceCoversEveryField(t *testing.T) {
 		if field, _, _ := changed.Difference(changed); field != "" {
 			t.Errorf("%s: equal identities differ in %s", want, field)
 		}
+	}
+}
+
+func TestSite(t *testing.T) {
+	near := Machine{Name: "a", Address: "192.0.2.1"}
+	far := near
+	far.Site = "edge"
+	w := Write{Before: []Machine{near}, After: []Machine{far}, Origin: Topology, IsApplied: func(_ Machine, f string) bool { return f != "site" }}
+	if got, _ := Evaluate(w); got != Unauthorized || w.MayExtend() {
+		t.Errorf("a tenant moves an approval to another site: %v", got)
+	}
+	w.Authorized = true
+	if got, _ := Evaluate(w); got != ForeignSite || !w.MayExtend() {
+		t.Errorf("a topology approves a site that it has not set: %v", got)
+	}
+	if w.Origin = Composition; w.MayExtend() {
+		t.Error("a Composition may change a site")
 	}
 }

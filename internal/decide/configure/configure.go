@@ -313,7 +313,7 @@ func (h change) restartDrainTimer() step.Decision {
 
 // recordRevert records that Talos has restored the previous configuration. Talos cannot revert before the try times out, so a mismatch
 // before then means that the machine never received the change. An unmonitored try is repeated only once, because the change itself may
-// have stopped the provider.
+// have stopped the provider or the tunnel.
 func (h change) recordRevert() step.Decision {
 	isInconclusive := h.c.Timer == TryRunning || (h.c.Timer == TryUnmonitored && !h.c.Last.Repeated)
 	if h.c.Last.Change != h.c.ID() || !h.c.Last.Phase.IsSent() || isInconclusive {

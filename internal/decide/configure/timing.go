@@ -20,7 +20,7 @@ type Timer int
 const (
 	// TryRunning means that Talos reverts the try later, unless it is confirmed.
 	TryRunning Timer = 1 + iota
-	// TryUnmonitored means that a try in a self-managed cluster has timed out while the provider or its API server was down.
+	// TryUnmonitored means that a try has timed out while the provider, its API server or the proxy of the site was down.
 	TryUnmonitored
 	// Overdue means that a change without a try has exceeded the drain timeout.
 	Overdue
@@ -43,7 +43,7 @@ type Timing struct {
 	SinceRecord, SinceLock time.Duration
 	// TryTimeout is when Talos reverts a try. Settle is how long a machine is monitored after a change.
 	TryTimeout, DrainTimeout, Settle time.Duration
-	// MissedEnd is true if the cluster is self-managed, and this process has made no decision while IsEnding was true.
+	// MissedEnd is true if the cluster is self-managed or has a site, and this process has not observed it while IsEnding was true.
 	MissedEnd bool
 }
 

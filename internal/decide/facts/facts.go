@@ -42,7 +42,7 @@ type Cluster struct {
 	// Gone is true if the TalosCluster does not exist.
 	Gone bool
 
-	// Disconnected is true if the clients of the cluster could not be created, so that no machine was queried.
+	// Disconnected is true if the clients of the cluster could not be created, or its proxy has failed. No machine is then known.
 	Disconnected bool
 
 	// Teardown is true while the TalosCluster is being deleted with permission, which tears down the whole cluster.

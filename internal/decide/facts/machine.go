@@ -10,6 +10,8 @@ type Machine struct {
 	Name string
 	Role Role
 
+	// SiteProblem explains why the machine is not queried over the route of its cluster, or is empty.
+	SiteProblem string
 	// SameMachine names other TalosMachines, in any namespace, that block this machine because they have the same UUID or address.
 	SameMachine []string
 	// SameHostname lists the other approved machines of the cluster that have the same hostname in their spec, sorted by name.

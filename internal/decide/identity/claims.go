@@ -10,7 +10,7 @@ import (
 // A Claim is the SMBIOS UUID and the address by which a TalosMachine identifies its machine.
 type Claim struct {
 	Namespace, Name string
-	// Address is normalized. UUID may be empty, and Qualified is the UUID with its hardware address, if it has one.
+	// Address is the result of At. UUID may be empty, and Qualified is the UUID with its hardware address, if it has one.
 	Address, UUID, Qualified string
 	// Confirmed holds the approved and the observed UUID. The external name alone is neither, because any editor can set it.
 	Confirmed [2]string
@@ -20,6 +20,14 @@ type Claim struct {
 	// IsEstablished is true if the machine was observed as a member of its cluster. IsRemoved is true if its removal is complete, so
 	// that the hardware can be reused.
 	IsApproved, IsEstablished, IsRemoved bool
+}
+
+// At returns a normalized address together with its site, because each site has its own addresses.
+func At(site, address string) string {
+	if site == "" || address == "" {
+		return address
+	}
+	return address + " in site " + site
 }
 
 // Conflicts reports whether c and d may refer to the same machine.

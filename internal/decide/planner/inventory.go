@@ -27,7 +27,7 @@ func describeShortage(pool Pool, has int) string {
 	if pool.Inventory == "" {
 		return fmt.Sprintf("%s (%d of %d)", pool.Name, has, pool.Replicas)
 	}
-	why := "has no other machine that is free, approved and selected"
+	why := "has no other machine that is free, approved, selected and at the site of the cluster"
 	for _, o := range pool.Offers {
 		if o.NameErr != nil && o.IsFree {
 			why = "has a free machine that cannot be used because " + o.NameErr.Error()

@@ -195,3 +195,11 @@ func buildMachine(c *v1alpha1.TalosCluster, m Machine) *v1alpha1.TalosMachine {
 	p.Install.Disk = cmp.Or(m.parsed.InstallDisk, m.Disk, "/dev/sda")
 	return o
 }
+
+// SetSite sets the site of the cluster and its machines.
+func (d *Manifests) SetSite(site v1alpha1.SiteName) {
+	d.Cluster.Spec.ForProvider.Site = site
+	for _, m := range d.Machines {
+		m.Spec.ForProvider.Site = site
+	}
+}

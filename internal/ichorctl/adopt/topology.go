@@ -26,8 +26,8 @@ func (d *Manifests) topology() (*topology.TalosTopology, error) {
 		ObjectMeta: d.Cluster.ObjectMeta,
 		Spec: topology.TalosTopologySpec{
 			Endpoint: p.Endpoint, Versions: p.Versions, Installer: p.Installer, Network: p.Network, CertSANs: p.CertSANs, SecretsRef: p.SecretsRef,
-			RetiredEncryptionKeys: p.RetiredEncryptionKeys,
-			ConfigPatches:         p.ConfigPatches, Rollout: v1alpha1.Rollout{Paused: importPause},
+			RetiredEncryptionKeys: p.RetiredEncryptionKeys, Site: p.Site,
+			ConfigPatches: p.ConfigPatches, Rollout: v1alpha1.Rollout{Paused: importPause},
 		},
 	}
 	settings := topology.Settings{Drain: &v1alpha1.MachineDrain{DeleteEmptyDirData: true}}

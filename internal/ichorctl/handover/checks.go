@@ -16,6 +16,7 @@ import (
 
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/kube/manifest"
 )
 
@@ -89,7 +90,25 @@ func (h *Handover) checkTarget(ctx context.Context, source, inputs tree) error {
 	for _, shared := range sharedBy(source, h.Cluster.Namespace) {
 		errs = append(errs, h.checkShared(ctx, shared))
 	}
+	for _, o := range source {
+		if site, _, _ := unstructured.NestedString(o.Object, "spec", "forProvider", "site"); o.GetKind() == v1alpha1.TalosClusterKind && site != "" {
+			errs = append(errs, h.checkSite(ctx, v1alpha1.SiteName(site)))
+		}
+	}
 	return errors.Join(errs...)
+}
+
+func (h *Handover) checkSite(ctx context.Context, site v1alpha1.SiteName) error {
+	found, configs := &unstructured.UnstructuredList{}, &v1alpha1.ClusterProviderConfigList{}
+	found.SetGroupVersionKind(v1alpha1.ClusterProviderConfigGroupVersionKind)
+	err := h.To.List(ctx, found)
+	if err = errors.Join(err, runtime.DefaultUnstructuredConverter.FromUnstructured(found.UnstructuredContent(), configs)); err == nil {
+		_, err = connect.FindSite(configs, h.Cluster.Namespace, site)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot use the target: %w", err)
+	}
+	return nil
 }
 
 func hasEqual(a, b object, names ...string) bool {

@@ -14,7 +14,7 @@ import (
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/crd"
 	"github.com/maesh/provider-ichor/internal/decide/identity"
-	"github.com/maesh/provider-ichor/internal/talos/address"
+	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/validation"
 )
 
@@ -111,7 +111,7 @@ func checkUnique(owners identity.Index, m *v1alpha1.TalosMachine) error {
 	p := m.Spec.ForProvider
 	c := &identity.Claim{
 		Name:    m.GetName(),
-		Address: address.Normalize(p.Address),
+		Address: identify.At(p.Site, p.Address),
 		UUID:    strings.ToLower(p.UUID),
 		Pin:     m.PinnedHardwareAddress(),
 	}

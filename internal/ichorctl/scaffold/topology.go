@@ -37,6 +37,8 @@ type Options struct {
 	Talos, Kubernetes string
 	// CNI selects the pod network. The caller adds the add-on for Cilium.
 	CNI string
+	// Site is optional.
+	Site string
 }
 
 // DefaultControlPlanes returns the default number of control plane nodes for a number of machines.
@@ -69,6 +71,7 @@ func Topology(ctx context.Context, w Options, found []Machine) (*topology.TalosT
 		Namespace: w.Namespace, Name: w.Name,
 	}
 	t.Spec.Endpoint = cmp.Or(w.Endpoint, "https://"+net.JoinHostPort(address.Host(found[0].Address), "6443"))
+	t.Spec.Site = v1alpha1.SiteName(w.Site)
 	t.Spec.Versions.Talos = cmp.Or(w.Talos, defaultTalosVersion(found))
 	t.Spec.ConfigVersion = v1alpha1.ConfigVersion(v1alpha1.NormalizeVersion(compat.Minor(t.Spec.Versions.Talos)))
 	t.Spec.Versions.Kubernetes = cmp.Or(w.Kubernetes, compat.NewestKubernetes(oldestTalos(t.Spec.Versions.Talos, found)))

@@ -22,6 +22,7 @@ import (
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/step"
 	"github.com/maesh/provider-ichor/internal/ichorctl/progress"
+	"github.com/maesh/provider-ichor/internal/route"
 	"github.com/maesh/provider-ichor/internal/survey"
 	"github.com/maesh/provider-ichor/internal/talos"
 	"github.com/maesh/provider-ichor/internal/talos/pki"
@@ -42,6 +43,9 @@ type Options struct {
 	AssumesNoSnapshots bool
 	// OtherEndpoint is the endpoint that Bundle was last used with, if the files have a new one.
 	OtherEndpoint string
+
+	// Via is the route from the workstation to the machines.
+	Via route.Route
 
 	Log *progress.Log
 	// Confirm shows what is about to be erased. Nothing is erased unless it returns nil.
@@ -80,7 +84,7 @@ func Open(ctx context.Context, o Options) (_ *Cluster, err error) {
 	if c.objects, err = o.store(); err != nil {
 		return nil, err
 	}
-	c.connector = connect.New(c.objects, c.pool, o.Clock)
+	c.connector = connect.NewVia(o.Via, c.objects, c.pool, o.Clock)
 	c.surveyor, c.actor = survey.New(c.objects, nil, c.connector, o.Clock), act.New(c.objects, o.Clock, c.background)
 	c.clients.Access, err = c.connector.ForRemoval(ctx, o.Cluster) // The files need no provider config.
 	return c, err
@@ -108,7 +112,8 @@ func (o Options) store() (*memory, error) {
 
 // SurveyWith surveys the cluster as a provider would that has the resources of a management cluster.
 func (c *Cluster) SurveyWith(ctx context.Context, resources client.Reader) (facts.Cluster, error) {
-	return survey.New(resources, nil, connect.New(resources, c.pool, c.Clock), c.Clock).Cluster(ctx, client.ObjectKeyFromObject(c.Cluster), "")
+	connector := connect.NewVia(c.Via, resources, c.pool, c.Clock)
+	return survey.New(resources, nil, connector, c.Clock).Cluster(ctx, client.ObjectKeyFromObject(c.Cluster), "")
 }
 
 // checkCount refuses files that lack a control plane, or that have one too many.

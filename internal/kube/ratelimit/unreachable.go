@@ -22,7 +22,8 @@ const BulkPriority = lowPriority + 1
 func isUnreachable(o client.Object) bool {
 	switch o := o.(type) {
 	case *v1alpha1.TalosMachine:
-		return o.GetCondition(v1alpha1.TypeReachable).Status == corev1.ConditionFalse
+		c := o.GetCondition(v1alpha1.TypeReachable)
+		return c.Status == corev1.ConditionFalse || c.Reason == reasons.ProxyFailed
 	case *v1alpha1.TalosCluster:
 		reason := o.GetCondition(xpv2.TypeReady).Reason
 		return reason == reasons.EtcdUnknown || reason == reasons.APIUnavailable

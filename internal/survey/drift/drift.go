@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -153,8 +154,12 @@ func (d *Detector) Forget(machine types.UID) {
 }
 
 // NoteOutcome records a decision at the end of a try. An outcome has observed machines only if the provider has reached its API server.
+// A site must also have responded, because a proxy whose tunnel is down reports each machine as unreachable.
 func (d *Detector) NoteOutcome(mg *v1alpha1.TalosMachine, o step.Outcome) {
-	if r, err := mg.ChangeRecord(); err == nil && len(o.Observed.Machines) > 0 && d.timing(mg, r, v1alpha1.MachineDrain{}).IsEnding() {
+	hasContact := slices.ContainsFunc(o.Observed.Machines, func(m facts.Machine) bool {
+		return mg.Spec.ForProvider.Site == "" || m.Live.IsKnown() || m.Node.IsKnown()
+	})
+	if r, err := mg.ChangeRecord(); err == nil && hasContact && d.timing(mg, r, v1alpha1.MachineDrain{}).IsEnding() {
 		d.monitored.Store(mg.GetUID(), r.At.Unix())
 	}
 }
@@ -193,7 +198,8 @@ func (c *comparison) run(ctx context.Context) (err error) {
 	c.times = c.timing(c.Machine, c.record, c.Access.Drain())
 	monitored, _ := c.monitored.Load(c.Machine.GetUID())
 	c.times.SinceLock = c.Clock.Since(c.LockedSince)
-	c.times.MissedEnd = c.Cluster.Status.AtProvider.SelfManaged && monitored != c.record.At.Unix()
+	canLoseContact := c.Cluster.Status.AtProvider.SelfManaged || c.Cluster.Spec.ForProvider.Site != ""
+	c.times.MissedEnd = canLoseContact && monitored != c.record.At.Unix()
 	c.result.Config = c.times.Apply(configure.Config{
 		Last: lastChange(c.Machine, c.record), BootID: c.Live.BootID, Underway: c.Locked, HasSnapshotStore: c.Access.KeepsSnapshots(),
 	})

@@ -58,7 +58,7 @@ var approvalStories = []story{
 		},
 		told: refusal, ends: ready("w-1"),
 		ways: []follow{
-			{words: "Keep its addresses, uuid, maintenanceFingerprint and role unchanged", do: func(w *world, _ string) {
+			{words: "Keep its site, addresses, uuid, maintenanceFingerprint and role unchanged", do: func(w *world, _ string) {
 				w.box("w-1").Address = w.machine("w-1").Spec.ForProvider.Address
 				w.relabel("w-1", "a")
 				if w.refused != "" {

@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/maesh/provider-ichor/apis/reasons"
 	topology "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
@@ -24,6 +25,7 @@ type Roster struct {
 	// Spec has no usable group, and no pause or maintenance window.
 	Spec planner.Spec
 
+	site     v1alpha1.SiteName
 	groups   []Group
 	settings map[settingsKey]v1alpha1.TalosMachineParameters
 }
@@ -36,8 +38,8 @@ type settingsKey struct {
 // New returns the roster of a topology. An inventory without an entry in inventories is unavailable.
 func New(name string, s topology.TalosTopologySpec, inventories map[string]*v1alpha1.TalosInventory) Roster {
 	r := Roster{
-		Spec:   planner.Spec{Name: name, ControlPlanes: s.ControlPlanes.Count, Removals: s.Removals, Talos: s.Versions.Normalized().Talos},
-		groups: ClassGroups(s), settings: map[settingsKey]v1alpha1.TalosMachineParameters{},
+		Spec: planner.Spec{Name: name, ControlPlanes: s.ControlPlanes.Count, Removals: s.Removals, Talos: s.Versions.Normalized().Talos},
+		site: s.Site, groups: ClassGroups(s), settings: map[settingsKey]v1alpha1.TalosMachineParameters{},
 	}
 	for _, m := range List(s) {
 		r.Spec.Listed = append(r.Spec.Listed, r.add(planner.FromSpec, m))
@@ -74,8 +76,8 @@ func entryOf(name, pool string, p v1alpha1.TalosMachineParameters) planner.Entry
 func (r Roster) offers(p topology.Pool, inventory *v1alpha1.TalosInventory) []planner.Offer {
 	isFree := map[[2]string]bool{}
 	for _, s := range inventory.Status.Machines {
-		isFree[[2]string{s.Name, s.Address}] = s.State == v1alpha1.InventoryFree ||
-			(s.State == v1alpha1.InventoryReserved && s.LastCluster == inventory.GetNamespace()+"/"+r.Spec.Name)
+		isOwn := s.State == v1alpha1.InventoryReserved && s.LastCluster == inventory.GetNamespace()+"/"+r.Spec.Name
+		isFree[[2]string{s.Name, s.Address}] = (s.State == v1alpha1.InventoryFree || isOwn) && inventory.Spec.Site == r.site
 	}
 	all := make([]planner.Offer, 0, len(inventory.Spec.Machines))
 	for _, m := range inventory.Spec.Machines {
@@ -95,7 +97,7 @@ func (r Roster) Parameters(e planner.Entry, class machineclass.Settings, zone st
 		p = FromClass(r.groups[i], topology.Machine{Zone: zone}, class).Parameters
 	}
 	identify.Set(&p, e.Identity)
-	p.Approved, p.ClusterRef = e.Approved, &v1alpha1.ClusterReference{Name: r.Spec.Name}
+	p.Site, p.Approved, p.ClusterRef = r.site, e.Approved, &v1alpha1.ClusterReference{Name: r.Spec.Name}
 	return p
 }
 
@@ -151,7 +153,7 @@ func Observe(name string, o *v1alpha1.TalosMachine) planner.Machine {
 	m.WasNamed = annotations[topology.AnnotationNamedInRemovals] != ""
 	m.Talos, m.LocalData = o.Status.AtProvider.TalosVersion, localDataOf(o)
 	m.PinnedUUID, _, _ = strings.Cut(o.PinnedUUID(), "+")
-	isAbsent := p.OutOfService || m.Reachable.Status == string(corev1.ConditionFalse)
+	isAbsent := p.OutOfService || m.Reachable.Status == string(corev1.ConditionFalse) || m.Reachable.Reason == reasons.ProxyFailed
 	m.Joined = m.Ready.True() || (isAbsent && o.Status.AtProvider.NodeName != "")
 	m.HasJoined = m.Joined || annotations[v1alpha1.AnnotationJoined] != ""
 	for key := range annotations {

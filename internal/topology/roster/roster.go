@@ -69,6 +69,7 @@ func UsesInventory(p topology.Pool) bool { return p.From != nil && p.From.Class 
 func Cluster(s topology.TalosTopologySpec) v1alpha1.TalosClusterParameters {
 	return v1alpha1.TalosClusterParameters{
 		Endpoint:      s.Endpoint,
+		Site:          s.Site,
 		ControlPlane:  v1alpha1.ControlPlaneParameters{Count: s.ControlPlanes.Count, AllowScheduling: s.ControlPlanes.AllowScheduling},
 		Versions:      s.Versions,
 		ConfigVersion: s.ConfigVersion,
@@ -101,6 +102,9 @@ func List(s topology.TalosTopologySpec) []Machine {
 			out = append(out,
 				Machine{Name: m.Name, Role: v1alpha1.RoleWorker, Pool: p.Name, Parameters: workerParameters(p, m)})
 		}
+	}
+	for i := range out {
+		out[i].Parameters.Site = s.Site
 	}
 	return out
 }

@@ -2888,6 +2888,13 @@ spec:
                 x-kubernetes-validations:
                 - message: 'name must be set: the name of a Secret in the same namespace'
                   rule: has(self.name)
+              site:
+                description: |-
+                  Site selects an entry in spec.sites of a ClusterProviderConfig. The provider reaches the machines and the endpoint through its proxy.
+                  A change requires permission to approve machines. Default: the provider connects directly.
+                maxLength: 63
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                type: string
               skipRestoreOf:
                 description: |-
                   SkipRestoreOf confirms that etcd starts empty although the store has snapshots of this cluster ID. Set it to the name of the latest

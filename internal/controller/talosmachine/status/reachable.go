@@ -34,6 +34,7 @@ func MarkUnreachable(mg *v1alpha1.TalosMachine, node facts.Node, err error) {
 		talos.CertificateRequired: reasons.ForeignCluster,
 		talos.FingerprintMismatch: reasons.FingerprintMismatch,
 		talos.ClockSkew:           reasons.ClockSkew,
+		talos.ProxyFailed:         reasons.ProxyFailed,
 	}
 	reason, ok := classes[talos.ClassOf(err)]
 	if !ok {
@@ -59,20 +60,25 @@ func silenceAdvice(mg *v1alpha1.TalosMachine, node facts.Node) string {
 		"remove it"
 }
 
-// unreachableAdvice holds the next step for a machine that responds but fails authentication.
+// unreachableAdvice holds the next step for each cause other than a silent machine.
 var unreachableAdvice = map[xpv2.ConditionReason]string{
 	reasons.ForeignCluster: ". The provider does not change this machine. Correct spec.forProvider.address. Or, to let the machine " +
 		"join this cluster, reset it",
 	reasons.FingerprintMismatch: ". The provider does not change this machine. Talos replaces this certificate during each boot, so " +
 		"the fingerprint in the talosctl command on the console is usually outdated. If it is the right machine, set " +
 		"spec.forProvider.maintenanceFingerprint to the value in the last \"server certificate issued\" line on the console",
-	reasons.ClockSkew: ". The clocks of the machine and the provider differ. Set the incorrect clock to the current time",
+	reasons.ClockSkew:   ". The clocks of the machine and the provider differ. Set the incorrect clock to the current time",
+	reasons.ProxyFailed: ". The state of the machine is unknown. Restore the proxy of its site",
 }
 
-// MarkStateUnknown sets Reachable to false and marks the previously observed state as last known. The UUID, the Node name and similar
-// fields remain, because they identify the machine and do not describe its state.
+// MarkStateUnknown reports why the machine is not reachable, and marks the previously observed state as last known. The UUID, the Node
+// name and similar fields remain, because they identify the machine and do not describe its state.
 func MarkStateUnknown(mg *v1alpha1.TalosMachine, reason xpv2.ConditionReason, message string) {
-	SetCondition(mg, v1alpha1.TypeReachable, corev1.ConditionFalse, reason, message)
+	is := corev1.ConditionFalse
+	if reason == reasons.ProxyFailed {
+		is = corev1.ConditionUnknown
+	}
+	SetCondition(mg, v1alpha1.TypeReachable, is, reason, message)
 	at := &mg.Status.AtProvider
 	at.Stage = v1alpha1.StageUnknown
 	was := mg.GetCondition(v1alpha1.TypeConfigApplied)
@@ -84,7 +90,7 @@ func MarkStateUnknown(mg *v1alpha1.TalosMachine, reason xpv2.ConditionReason, me
 	at.Config = v1alpha1.MachineConfigObservation{
 		State: v1alpha1.ConfigUnknown, Undone: last.Undone, Origin: last.Origin, LastInSync: last.LastInSync,
 	}
-	if was.Status == corev1.ConditionTrue && reason == reasons.Unreachable {
+	if was.Status == corev1.ConditionTrue && (reason == reasons.Unreachable || reason == reasons.ProxyFailed) {
 		at.Config.LastInSync = v1alpha1.SpecRevision(
 			last.ClusterGeneration, was.ObservedGeneration, last.Kubelets, last.Rotation, last.Path+last.Release)
 	}
