@@ -65,6 +65,8 @@ type Options struct {
 
 	// HasKubelets is true if the cluster has real kubelets. Crossplane then creates the Deployments of the packages itself.
 	HasKubelets bool
+	// Hosts is a file that replaces /etc/hosts for the core, which has no cluster DNS. It is optional, and needs root.
+	Hosts string
 
 	// Out gets progress of builds.
 	Out io.Writer
@@ -240,6 +242,10 @@ func (c *Crossplane) startCore(ctx context.Context, binary, source string) error
 	}
 	if !c.o.HasKubelets {
 		c.command.Args = append(c.command.Args, "--package-runtime=External")
+	}
+	if c.o.Hosts != "" {
+		inOwnMounts := []string{"--mount", "sh", "-c", `mount --bind "$0" /etc/hosts && exec "$@"`, c.o.Hosts, c.command.Path}
+		c.command.Path, c.command.Args = "unshare", append(inOwnMounts, c.command.Args...)
 	}
 	if c.core, err = labkube.StartProcess(c.command); err != nil {
 		return fmt.Errorf("cannot start Crossplane: %w", err)

@@ -32,9 +32,15 @@ tar -xzf dist/ichorctl-*.tar.gz
 ./ichorctl up -f topology.yaml -f config.yaml -o $KUBECONFIG --yes --timeout=50m --chart=chart --set replicas=0,rbacManager.replicas=0
 ./ichorctl talosconfig -o user/talosconfig`
 
-// oneReplica changes the provider's setting, because the emulated machine is too slow for two.
-const oneReplica = `kubectl patch deploymentruntimeconfig provider-ichor --type=json \
-  -p '[{op: replace, path: /spec/deploymentTemplate/spec/replicas, value: 1}]'`
+// adaptScript leaves the provider one replica, because the emulated machine is too slow for two. It also gives the function the address
+// in functionHosts.
+const adaptScript = `kubectl patch deploymentruntimeconfig provider-ichor --type=json \
+  -p '[{op: replace, path: /spec/deploymentTemplate/spec/replicas, value: 1}]'
+kubectl apply -f - <<< '---
+{apiVersion: v1, kind: Service, metadata: {name: function, namespace: crossplane-system}, spec: {
+  clusterIP: 10.96.0.100, ports: [{port: 9443}], selector: {pkg.crossplane.io/function: ichor-function-ichor-topology}}}'`
+
+const functionHosts = "127.0.0.1 localhost\n10.96.0.100 ichor-function-ichor-topology.crossplane-system\n"
 
 // selfManaged creates a cluster of one machine with ichorctl up. Its kubelet then runs the released provider in the pod network, and the
 // provider reboots that machine.
@@ -114,21 +120,22 @@ func (c *selfManagedCluster) up(ctx context.Context) error {
 	}
 	c.cleanups = append(c.cleanups, registry.Stop)
 	c.network.Mirror(registry.Address)
-	if err := errors.Join(rootErr, c.writeFiles(ctx)); err != nil {
+	hosts := filepath.Join(c.lab.Dir, "hosts")
+	if err := errors.Join(rootErr, c.writeFiles(ctx), os.WriteFile(hosts, []byte(functionHosts), 0o600)); err != nil {
 		return err
 	}
 	g, running := errgroup.WithContext(ctx)
 	g.Go(func() error { return c.shell(running, fmt.Sprintf(upScript, root, registry.Address), c.out) })
 	g.Go(func() error {
 		core, err := crossplane.StartAfterChart(running, filepath.Join(c.files, kubeconfigFile), crossplane.Options{
-			Dir: filepath.Join(c.lab.Dir, "inside"), ChartRBAC: true, HasKubelets: true, Registry: registry, Out: c.out,
+			Dir: filepath.Join(c.lab.Dir, "inside"), ChartRBAC: true, HasKubelets: true, Hosts: hosts, Registry: registry, Out: c.out,
 		})
 		if err != nil {
 			return err
 		}
 		c.cleanups = append(c.cleanups, core.Stop)
-		return lab.Poll(running, "the provider has one replica", bootLimit, 200*time.Millisecond, func(ctx context.Context) error {
-			_, err := c.query(ctx, oneReplica)
+		return lab.Poll(running, "the installation is adapted to the lab", bootLimit, 200*time.Millisecond, func(ctx context.Context) error {
+			_, err := c.query(ctx, adaptScript)
 			return err
 		})
 	})
