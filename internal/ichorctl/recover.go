@@ -162,10 +162,7 @@ func (c *Call) applyRestored(ctx context.Context, l *localCluster) error {
 	}
 	key := client.ObjectKeyFromObject(l.Cluster)
 	builtIn, own := l.manifests.InOrder(key)
-	err = l.Log.Await(ctx, "files", func(ctx context.Context) error {
-		return retryUnlessDenied(target.Replace(ctx, slices.Concat(builtIn, own)...))
-	})
-	if err != nil {
+	if err := applyFiles(ctx, l, target, slices.Concat(builtIn, own)); err != nil {
 		return err
 	}
 	return l.Log.AwaitEvery(ctx, time.Second, "files", func(ctx context.Context) error {

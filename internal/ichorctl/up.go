@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -227,7 +228,7 @@ func (c *Call) handToProvider(ctx context.Context, l *localCluster, o installati
 	if err != nil {
 		return err
 	}
-	return l.Log.Await(ctx, "files", func(ctx context.Context) error { return retryUnlessDenied(target.Replace(ctx, own...)) })
+	return applyFiles(ctx, l, target, own)
 }
 
 // keySecrets returns the PKI Secret, and the Secret of secretsRef unless the files have it.
@@ -243,9 +244,20 @@ func (l *localCluster) keySecrets() ([]client.Object, error) {
 	return all, err
 }
 
-func retryUnlessDenied(err error) error {
-	if isWebhookDenial(err) {
+// denialPatience is how long a denial may be caused by a new provider that has not received its permissions yet.
+const denialPatience = time.Minute
+
+// applyFiles writes objects that the provider validates.
+func applyFiles(ctx context.Context, l *localCluster, target *installation.Cluster, objects []*unstructured.Unstructured) error {
+	var deniedAt time.Time
+	return l.Log.Await(ctx, "files", func(ctx context.Context) error {
+		err := target.Replace(ctx, objects...)
+		if !isWebhookDenial(err) {
+			return progress.Retry(err)
+		}
+		if deniedAt = cmp.Or(deniedAt, l.Clock.Now()); l.Clock.Since(deniedAt) < denialPatience {
+			return progress.Pending(formatError(err))
+		}
 		return err
-	}
-	return progress.Retry(err)
+	})
 }
