@@ -150,7 +150,7 @@ webhooks:
         expression: &stocked >-
           (oldObject != null && object.?spec.?site != oldObject.?spec.?site) ||
           (oldObject == null || object.?spec != oldObject.?spec) &&
-          object.?spec.?machines.orValue([]).exists(m, m.?approved.orValue(false))
+          (object.?spec.?ranges.hasValue() || object.?spec.?machines.orValue([]).exists(m, m.?approved.orValue(false)))
       - name: without-the-right
         expression: >-
           !authorizer.group('ichor.maesh.dev').resource('talosmachines').namespace(request.namespace).check('approve').allowed()

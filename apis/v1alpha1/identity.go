@@ -61,7 +61,15 @@ func (m *TalosMachine) PinnedHardwareAddress() string {
 	return strings.ToLower(cmp.Or(m.Spec.ForProvider.HardwareAddress, m.GetAnnotations()[AnnotationHardwareAddress], qualifier))
 }
 
+// Address returns the address at which the provider reaches the machine. Its configuration always has the address in the spec.
+func (m *TalosMachine) Address() string {
+	if moved := m.Status.AtProvider.Moved; moved != nil && moved.From == m.Spec.ForProvider.Address {
+		return moved.To
+	}
+	return m.Spec.ForProvider.Address
+}
+
 // MaintenanceAddress returns the address of the machine in maintenance mode.
 func (m *TalosMachine) MaintenanceAddress() string {
-	return cmp.Or(m.Spec.ForProvider.MaintenanceAddress, m.Spec.ForProvider.Address)
+	return cmp.Or(m.Spec.ForProvider.MaintenanceAddress, m.Address())
 }

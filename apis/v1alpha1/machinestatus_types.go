@@ -18,6 +18,9 @@ type TalosMachineObservation struct {
 	// +optional
 	// +listType=atomic
 	HardwareAddresses []string `json:"hardwareAddresses,omitempty"`
+	// Moved is set while the provider reaches the machine at another address than that in the spec.
+	// +optional
+	Moved *MachineMove `json:"moved,omitempty"`
 	// BootID identifies the current boot. It changes with every reboot.
 	// +optional
 	BootID string `json:"bootID,omitempty"`
@@ -309,4 +312,12 @@ type RemovalObservation struct {
 // SpecRevision returns a value for MachineConfigObservation.LastInSync, from the inputs of a comparison.
 func SpecRevision(clusterGeneration, generation int64, kubelets, rotation, path string) string {
 	return fmt.Sprintf("%d,%d,%s,%s%s", clusterGeneration, generation, kubelets, rotation, path)
+}
+
+// A MachineMove records that a machine has proved its identity at a new address.
+type MachineMove struct {
+	// From is spec.forProvider.address at that time. An edit of that field ends the move.
+	From string `json:"from"`
+	// To is the new address.
+	To string `json:"to"`
 }

@@ -2,24 +2,27 @@ package v1alpha1
 
 import (
 	"reflect"
+	"slices"
+	"strings"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// An InventoryMachine is a machine that a worker pool can use.
-// +kubebuilder:validation:XValidation:rule="has(self.address)",message="address must be set: an IP address or a hostname, such as 192.0.2.11"
+// An InventoryMachine is a machine that a pool or a control plane can use.
+// +kubebuilder:validation:XValidation:rule="has(self.address) || ((has(self.uuid) || has(self.hardwareAddress)) && !has(self.maintenanceAddress))",message="address must be set: an IP address or a hostname, such as 192.0.2.11. A machine in spec.ranges needs only uuid or hardwareAddress"
 type InventoryMachine struct {
 	// Name identifies the machine within the inventory. Its TalosMachine is named after the topology, the pool and this name. Required.
 	// +kubebuilder:validation:MaxLength=40
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
 	Name string `json:"name"`
 
-	// Address is the IP address or hostname of the machine's Talos API, with an optional port. The default port is 50000. Required.
+	// Address is the IP address or hostname of the machine's Talos API, with an optional port. The default port is 50000.
+	// Default: the address in spec.ranges at which a machine with uuid and hardwareAddress is found.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
 	// +kubebuilder:validation:XValidation:rule="isIP(self) || self.matches('^[[][0-9A-Fa-f:.]+[]](:[0-9]+)?$') || (self.matches('^[0-9A-Za-z]([-0-9A-Za-z.]*[0-9A-Za-z.])?(:[0-9]+)?$') && (!self.matches('^[0-9.]+(:[0-9]+)?$') || isIP(self.split(':')[0])))",message="must be an IP address or a hostname, with an optional port (default 50000), such as 192.0.2.11 or [2001:db8::11]:50001"
-	Address string `json:"address"`
+	Address string `json:"address,omitempty"`
 
 	// Approved allows any cluster in this namespace to use the machine and send it cluster secrets. Setting it requires the RBAC verb
 	// approve on talosmachines in the namespace. So does changing an address or a pin of an approved machine.
@@ -73,6 +76,16 @@ type TalosInventorySpec struct {
 	// +optional
 	Site SiteName `json:"site,omitempty"`
 
+	// Ranges lists the CIDRs that the provider scans for machines in maintenance mode, such as 192.0.2.0/24. Together they can have 1,024
+	// addresses. Adding a range requires permission to approve machines. Default: no scan.
+	// +optional
+	// +listType=set
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:MaxLength=43
+	// +kubebuilder:validation:XValidation:rule="self.all(r, isCIDR(r))",message="each range must be a CIDR, such as 192.0.2.0/24"
+	// +kubebuilder:validation:XValidation:rule="self.filter(r, isCIDR(r)).map(r, (cidr(r).ip().family() == 4 ? 32 : 128) - cidr(r).prefixLength()).map(bits, bits > 10 ? 2048 : [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024][bits]).sum() <= 1024",message="the ranges can have at most 1,024 addresses, which is one /22 or four /24. Use smaller ranges, or several inventories"
+	Ranges []string `json:"ranges,omitempty"`
+
 	// Machines lists the machines that pools can use. They are allocated in list order.
 	// +optional
 	// +listType=map
@@ -125,7 +138,7 @@ type InventoryDisk struct {
 type InventoryMachineStatus struct {
 	// Name identifies the machine within the inventory.
 	Name string `json:"name"`
-	// Address is the address that the provider probed.
+	// Address is the address in the entry, or the one at which the scan has found the machine.
 	// +optional
 	Address string `json:"address,omitempty"`
 	// State is the availability of the machine.
@@ -167,6 +180,45 @@ type InventoryMachineStatus struct {
 	Disks []InventoryDisk `json:"disks,omitempty"`
 }
 
+// A DiscoveredMachine is a machine in maintenance mode that has responded to a scan.
+type DiscoveredMachine struct {
+	// Name is derived from the identity of the machine. `ichorctl approve` accepts it.
+	Name string `json:"name"`
+	// Address is the current address of the machine.
+	Address string `json:"address"`
+	// UUID is the SMBIOS UUID that the machine reports.
+	// +optional
+	UUID string `json:"uuid,omitempty"`
+	// HardwareAddresses lists the permanent MAC addresses that the machine reports.
+	// +optional
+	// +listType=atomic
+	HardwareAddresses []string `json:"hardwareAddresses,omitempty"`
+	// TalosVersion is the Talos version of its boot medium.
+	// +optional
+	TalosVersion string `json:"talosVersion,omitempty"`
+	// Disks lists up to 16 disks on which Talos can be installed.
+	// +optional
+	// +listType=atomic
+	Disks []InventoryDisk `json:"disks,omitempty"`
+}
+
+// An InventoryScan is the result of the last scan of spec.ranges.
+type InventoryScan struct {
+	// Machines lists up to 256 machines in maintenance mode, in the order of their addresses. It includes those that have an entry.
+	// +optional
+	// +listType=atomic
+	Machines []DiscoveredMachine `json:"machines,omitempty"`
+	// Problem describes why the list is incomplete or outdated, and the next step.
+	// +optional
+	Problem string `json:"problem,omitempty"`
+}
+
+// Identifies reports whether an entry has pins, and a discovered machine has all of them.
+func (m InventoryMachine) Identifies(d DiscoveredMachine) bool {
+	return m.UUID+m.HardwareAddress != "" && (m.UUID == "" || strings.EqualFold(m.UUID, d.UUID)) &&
+		(m.HardwareAddress == "" || slices.Contains(d.HardwareAddresses, strings.ToLower(m.HardwareAddress)))
+}
+
 // A TalosInventoryStatus represents the observed state of a TalosInventory.
 type TalosInventoryStatus struct {
 	xpv2.ConditionedStatus `json:",inline"`
@@ -176,6 +228,13 @@ type TalosInventoryStatus struct {
 	// +listType=map
 	// +listMapKey=name
 	Machines []InventoryMachineStatus `json:"machines,omitempty"`
+	// Scan is the result of the last scan.
+	// +optional
+	Scan InventoryScan `json:"scan,omitzero"`
+	// New names the machines of the scan that have neither an entry nor a TalosMachine.
+	// +optional
+	// +listType=atomic
+	New []string `json:"new,omitempty"`
 	// Free is the number of available machines.
 	// +optional
 	Free int `json:"free"`
@@ -187,13 +246,14 @@ type TalosInventoryStatus struct {
 	Summary string `json:"summary,omitempty"`
 }
 
-// A TalosInventory lists spare machines in maintenance mode. Worker pools of a topology take machines from it to reach their replica
-// count. This lets users who cannot approve machines scale a pool with machines that were approved in advance.
+// A TalosInventory lists spare machines in maintenance mode. The pools and the control plane of a topology take machines from it.
+// This lets users who cannot approve machines scale a pool with machines that were approved in advance.
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
 // +kubebuilder:resource:scope=Namespaced,categories={crossplane,ichor},shortName=ti
 // +kubebuilder:printcolumn:name="FREE",type="string",JSONPath=".status.summary"
 // +kubebuilder:printcolumn:name="TAKEN",type="integer",JSONPath=".status.taken"
+// +kubebuilder:printcolumn:name="NEW",type="string",JSONPath=".status.new"
 // +kubebuilder:printcolumn:name="AGE",type="date",JSONPath=".metadata.creationTimestamp"
 type TalosInventory struct {
 	metav1.TypeMeta   `json:",inline"`

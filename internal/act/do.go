@@ -78,7 +78,7 @@ func (j Job) address() string {
 	if j.Object == nil {
 		return j.Target.Address
 	}
-	return j.Object.Spec.ForProvider.Address
+	return j.Object.Address()
 }
 
 // Do executes one step. It is the only way to change a running machine, and it rejects a step without a valid permit.

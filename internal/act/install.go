@@ -55,7 +55,7 @@ type Installer interface {
 // CorrectFirstConfig replaces the configuration of a machine that is installing Talos. It needs no lock, because the session proves that
 // the installer has not written the disk in this boot. After that, other volume settings could make the disk unusable.
 func CorrectFirstConfig(ctx context.Context, mg *v1alpha1.TalosMachine, c Clients, in Install) error {
-	m := c.Session(mg.Spec.ForProvider.Address)
+	m := c.Session(mg.Address())
 	defer m.Close()
 	status, statusErr := m.Status(ctx)
 	running, err := m.Config(ctx)

@@ -99,7 +99,7 @@ func (a *Actor) advanceInstall(
 	case upgrade.AwaitInstaller:
 		a.background.Forget(key)
 		return &talos.Error{
-			Op: "install a new Talos version", Address: j.Object.Spec.ForProvider.Address, Class: talos.Ambiguous,
+			Op: "install a new Talos version", Address: j.Object.Address(), Class: talos.Ambiguous,
 			Err: errors.New("another process has already started the installation"),
 		}
 	case upgrade.ReportFailedPull:

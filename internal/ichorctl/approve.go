@@ -18,65 +18,88 @@ import (
 func (c *Call) newApproveCommand() *cobra.Command {
 	yes := false
 	cmd := &cobra.Command{
-		Use:   "approve <machine>...",
+		Use:   "approve [machine]...",
 		Short: "Approve machines to join their cluster",
 		Long: "Approve machines to join their cluster.\n\n" +
 			"An approved machine receives the cluster secrets. Its install disk is overwritten unless Talos is already installed.\n" +
-			"You cannot revoke an approval. Use the remove command to remove the machine from the cluster.",
+			"You cannot revoke an approval. Use the remove command to remove the machine from the cluster.\n\n" +
+			"Without a name, the command lists the new machines that the inventories have found in their ranges. Approving one of them adds\n" +
+			"its identity to the inventory, so that any cluster in the namespace can take it.",
 		Example:           fmt.Sprintf("  %[1]s approve prod-cp-4\n  %[1]s approve prod-worker-1 prod-worker-2 --yes", c.Name),
-		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: c.completeNames(machines),
-		RunE:              func(cmd *cobra.Command, args []string) error { return c.approveAll(cmd.Context(), args, yes) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return c.listNewcomers(cmd.Context())
+			}
+			return c.approveAll(cmd.Context(), args, yes)
+		},
 	}
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "Skip the confirmation prompt")
 	return cmd
 }
 
 func (c *Call) approveAll(ctx context.Context, names []string, yes bool) error {
-	var all []*v1alpha1.TalosMachine
+	var approvals []func() error
 	for _, name := range names {
-		m, err := findAs[*v1alpha1.TalosMachine](ctx, c, name)
+		approve, err := c.prepareApproval(ctx, name)
 		if err != nil {
 			return err
 		}
-		if m.Spec.ForProvider.Approved {
-			fmt.Fprintf(c.Out, "%s is already approved\n", displayName(m))
-			continue
+		if approve != nil {
+			approvals = append(approvals, approve)
 		}
-		if view.VMResource(m) != "" { // A manual approval would configure the machine before its VM is protected from deletion.
-			return fmt.Errorf("cannot approve %s: its topology approves it automatically when the Usage that protects its VM is ready. "+
-				"To check progress, run: %s explain %[1]s", displayName(m), c.Name)
-		}
-		all = append(all, m)
-		fmt.Fprint(c.Out, c.newPrinter().identity(m))
 	}
-	if len(all) == 0 {
+	if len(approvals) > 0 && !yes {
+		question := fmt.Sprintf("Approve %s? This installs Talos and sends the cluster secrets.", describeMachineCount(len(approvals)))
+		if err := c.confirm(ctx, question); err != nil {
+			return err
+		}
+	}
+	for _, approve := range approvals {
+		if err := approve(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prepareApproval prints the identity of a machine, and returns the function that approves it. That is nil if it is already approved.
+func (c *Call) prepareApproval(ctx context.Context, name string) (func() error, error) {
+	m, err := findAs[*v1alpha1.TalosMachine](ctx, c, name)
+	switch {
+	case err != nil:
+		d, listErr := c.findNewcomer(ctx, name)
+		if d == nil {
+			return nil, cmp.Or(listErr, err)
+		}
+		fmt.Fprint(c.Out, c.newPrinter().newcomer(*d))
+		return func() error { return c.approveNewcomer(ctx, d) }, nil
+	case m.Spec.ForProvider.Approved:
+		fmt.Fprintf(c.Out, "%s is already approved\n", displayName(m))
+		return nil, nil
+	case view.VMResource(m) != "": // A manual approval would configure the machine before its VM is protected from deletion.
+		return nil, fmt.Errorf("cannot approve %s: its topology approves it automatically when the Usage that protects its VM is ready. "+
+			"To check progress, run: %s explain %[1]s", displayName(m), c.Name)
+	}
+	fmt.Fprint(c.Out, c.newPrinter().identity(m))
+	return func() error { return c.approveMachine(ctx, m) }, nil
+}
+
+func (c *Call) approveMachine(ctx context.Context, m *v1alpha1.TalosMachine) error {
+	shown := m.DeepCopy()
+	if err := c.patchWithRetry(ctx, m, func() error {
+		if isOtherHardware(shown.Status.AtProvider, m.Status.AtProvider) ||
+			!equality.Semantic.DeepEqual(m.Spec.ForProvider, shown.Spec.ForProvider) {
+			return fmt.Errorf("%s changed after it was displayed; %w. Review it again", displayName(m), errUnchanged)
+		}
+		m.Spec.ForProvider.Approved = true
 		return nil
+	}); err != nil {
+		return err
 	}
-	if !yes {
-		if err := c.confirm(
-			ctx,
-			fmt.Sprintf("Approve %s? This installs Talos and sends the cluster secrets.", describeMachineCount(len(all))),
-		); err != nil {
-			return err
-		}
-	}
-	for _, m := range all {
-		shown := m.DeepCopy()
-		if err := c.patchWithRetry(ctx, m, func() error {
-			if isOtherHardware(shown.Status.AtProvider, m.Status.AtProvider) ||
-				!equality.Semantic.DeepEqual(m.Spec.ForProvider, shown.Spec.ForProvider) {
-				return fmt.Errorf("%s changed after it was displayed; %w. Review it again", displayName(m), errUnchanged)
-			}
-			m.Spec.ForProvider.Approved = true
-			return nil
-		}); err != nil {
-			return err
-		}
-		fmt.Fprintf(c.Out, "%s is approved\n", displayName(m))
-		if of := m.GetLabels()[topology.LabelTopology]; of != "" {
-			fmt.Fprintf(c.Out, "This machine is managed by topology %q. Also set approved: true for it in the topology\n", of)
-		}
+	fmt.Fprintf(c.Out, "%s is approved\n", displayName(m))
+	if of := m.GetLabels()[topology.LabelTopology]; of != "" {
+		fmt.Fprintf(c.Out, "This machine is managed by topology %q. Also set approved: true for it in the topology\n", of)
 	}
 	return nil
 }
@@ -109,6 +132,7 @@ func (p *printer) identity(m *v1alpha1.TalosMachine) string {
 	}
 	p.table("  ", slices.DeleteFunc([][]cell{
 		{{"address", faint}, {desired.Address, plain}},
+		{{"site", faint}, {string(desired.Site), plain}},
 		{{"maintenance address", faint}, {desired.MaintenanceAddress, plain}},
 		{{"uuid", faint}, {uuid, plain}},
 		{{"hardware address", faint}, {hardware, plain}},

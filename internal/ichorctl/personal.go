@@ -76,7 +76,7 @@ func (c *Call) controlPlaneAddresses(ctx context.Context, of *v1alpha1.TalosClus
 	d, err := c.getClusterObjects(ctx, client.ObjectKeyFromObject(of))
 	for _, m := range d.Machines {
 		if m.IsApprovedControlPlane(of.GetName()) {
-			addresses = append(addresses, m.Spec.ForProvider.Address)
+			addresses = append(addresses, m.Address())
 		}
 	}
 	slices.Sort(addresses)

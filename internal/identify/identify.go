@@ -34,9 +34,9 @@ func Claim(m *v1alpha1.TalosMachine) identity.Claim {
 	p, uuid := m.Spec.ForProvider, m.ClaimedUUID()
 	removal, err := m.RemovalRecord()
 	return identity.Claim{
-		Namespace: m.GetNamespace(), Name: m.GetName(), Address: At(p.Site, p.Address), UUID: v1alpha1.PlainUUID(uuid), Qualified: uuid,
+		Namespace: m.GetNamespace(), Name: m.GetName(), Address: At(p.Site, m.Address()), UUID: v1alpha1.PlainUUID(uuid), Qualified: uuid,
 		Confirmed: [2]string{p.UUID, m.Status.AtProvider.UUID}, Pin: m.PinnedHardwareAddress(), Observed: m.Status.AtProvider.HardwareAddresses,
-		IsApproved: p.Approved, IsRemoved: err == nil && removal != nil && removal.Completed,
+		HasMoved: m.Address() != p.Address, IsApproved: p.Approved, IsRemoved: err == nil && removal != nil && removal.Completed,
 		IsEstablished: p.Approved && meta.GetExternalName(m) != "" && m.GetAnnotations()[v1alpha1.AnnotationJoined] != "",
 	}
 }
@@ -54,7 +54,7 @@ func Index(machines ...v1alpha1.TalosMachine) identity.Index {
 func Pins(m *v1alpha1.TalosMachine) identity.Pins {
 	p := m.Spec.ForProvider
 	return identity.Pins{
-		Address:               p.Address,
+		Address:               m.Address(),
 		HasMaintenanceAddress: p.MaintenanceAddress != "",
 		UUID:                  v1alpha1.PlainUUID(m.PinnedUUID()),
 		Claimed:               m.ClaimedUUID(),

@@ -44,7 +44,7 @@ type Use struct {
 }
 
 // Resolve checks that a cluster may use a class with the given parameters. class is nil if it does not exist.
-func Resolve(class *v1alpha1.TalosMachineClass, from topology.ClassSource, namespace, cluster string) (*Use, *Problem) {
+func Resolve(class *v1alpha1.TalosMachineClass, from topology.Source, namespace, cluster string) (*Use, *Problem) {
 	switch {
 	case class == nil:
 		return nil, &Problem{topology.ReasonClassNotFound, fmt.Sprintf("TalosMachineClass %q does not exist. Create it, or correct "+

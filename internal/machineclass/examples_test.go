@@ -207,7 +207,7 @@ func renderExample(t *testing.T, tc exampleCase) (*machineclass.Use, map[string]
 	if s := class.Spec; s.Versions == nil || s.Endpoint == nil || len(s.FailureDomains) < 3 {
 		t.Fatal("the class must have versions, an endpoint and three failure domains")
 	}
-	use, problem := machineclass.Resolve(class, topology.ClassSource{Class: tc.class}, claim.Namespace, claim.Name)
+	use, problem := machineclass.Resolve(class, topology.Source{Class: tc.class}, claim.Namespace, claim.Name)
 	if problem != nil {
 		t.Fatal(problem)
 	}

@@ -63,7 +63,7 @@ func checkError(t *testing.T, err error, want string) {
 func resolve(t *testing.T, spec, parameters string) (*Use, error) {
 	t.Helper()
 
-	from := topology.ClassSource{Class: "small", Parameters: parseYAML[*map[string]intstr.IntOrString](t, parameters)}
+	from := topology.Source{Class: "small", Parameters: parseYAML[*map[string]intstr.IntOrString](t, parameters)}
 
 	use, problem := Resolve(classWith(t, spec), from, "team", "prod")
 	if problem != nil {

@@ -20,7 +20,7 @@ func PolicyInputs(ctx context.Context, r client.Reader, m *v1alpha1.TalosMachine
 		return nil, machinepolicy.Machine{}, err
 	}
 	p := m.Spec.ForProvider
-	return policies, PolicyMachine(p.Address, p.MaintenanceAddress, p.UUID, p.MaintenanceFingerprint), nil
+	return policies, PolicyMachine(m.Address(), p.MaintenanceAddress, p.UUID, p.MaintenanceFingerprint), nil
 }
 
 // Policies reads the machine policies of all ClusterProviderConfigs. The reader must be uncached, because a policy that is missing from

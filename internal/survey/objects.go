@@ -258,7 +258,7 @@ func isDeletionCanceled(m *v1alpha1.TalosMachine) bool {
 func SetSpecFacts(f *facts.Machine, m *v1alpha1.TalosMachine) {
 	p, notes := m.Spec.ForProvider, m.GetAnnotations()
 	f.ID, f.Name, f.Role = facts.MachineID(m.GetUID()), m.GetName(), roles[p.Role]
-	f.Address, f.UUID = address.Normalize(p.Address), m.PinnedUUID()
+	f.Address, f.UUID = address.Normalize(m.Address()), m.PinnedUUID()
 	f.MaintenanceAddress, f.HardwareAddress = p.MaintenanceAddress, m.PinnedHardwareAddress()
 	f.Hostname, f.Disk = m.ShortHostname(), describeInstallDisk(m)
 	f.Wipe, f.Volumes = p.Reset.Wipe, RecordedVolumes(m)

@@ -62,10 +62,10 @@ func readDisks(ctx context.Context, m Machine) (d Disks, err error) {
 // is not ready, one for a pinned hardware address, and one for volumes. An unreachable machine results in a classified error from package
 // talos, and is never reported as nonexistent.
 func (s *Surveyor) Observe(ctx context.Context, m *v1alpha1.TalosMachine, a Access) (Observation, error) {
-	ctx, cancel := context.WithTimeout(ctx, budgetOf(a.Machine(m.Spec.ForProvider.Address)))
+	ctx, cancel := context.WithTimeout(ctx, budgetOf(a.Machine(m.Address())))
 	defer cancel()
 	id, err := locate(ctx, a, locator{
-		address: m.Spec.ForProvider.Address, maintenanceAddress: m.Spec.ForProvider.MaintenanceAddress, fingerprint: pinnedFingerprint(m),
+		address: m.Address(), maintenanceAddress: m.Spec.ForProvider.MaintenanceAddress, fingerprint: pinnedFingerprint(m),
 		pin: talos.Pin{UUID: m.PinnedUUID(), HardwareAddress: m.PinnedHardwareAddress()},
 	})
 	if err != nil {
@@ -128,7 +128,7 @@ func (s *Surveyor) awaitsAPIServer(ctx context.Context, m *v1alpha1.TalosMachine
 	if m.Spec.ForProvider.Role != v1alpha1.RoleControlPlane || live.Stage != stageRunning || !live.Ready {
 		return false
 	}
-	at := m.Spec.ForProvider.Address
+	at := m.Address()
 	s.startedServers.get(m.GetUID(), live, func() (done struct{}, _ error) {
 		booted, err := a.Machine(at).BootTime(ctx)
 		if err != nil || s.clock.Since(booted).Abs() >= serverStartLimit {

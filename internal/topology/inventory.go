@@ -12,7 +12,7 @@ const prefixInventory = "inventory-"
 
 // requireInventories adds a requirement for each inventory that a pool refers to.
 func requireInventories(in *Input, all map[string]*fnv1.ResourceSelector) {
-	for _, p := range in.Spec.Pools {
+	for _, p := range roster.Pools(in.Spec) {
 		if roster.UsesInventory(p) {
 			name := p.From.Inventory
 			all[prefixInventory+name] = selectByName(v1alpha1.SchemeGroupVersion.String(), v1alpha1.TalosInventoryKind, &in.Owner.Namespace, name)
@@ -23,7 +23,7 @@ func requireInventories(in *Input, all map[string]*fnv1.ResourceSelector) {
 // readInventories returns the inventories that Crossplane has supplied. It skips those that cannot be decoded.
 func (in *Input) readInventories(req *fnv1.RunFunctionRequest) map[string]*v1alpha1.TalosInventory {
 	all := map[string]*v1alpha1.TalosInventory{}
-	for _, p := range in.Spec.Pools {
+	for _, p := range roster.Pools(in.Spec) {
 		if !roster.UsesInventory(p) {
 			continue
 		}

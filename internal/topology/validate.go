@@ -24,8 +24,10 @@ func (in *Input) validate() error {
 		return errors.New("spec.versions.talos and spec.versions.kubernetes must be set")
 	case !slices.Contains([]int{1, 3, 5}, s.ControlPlanes.Count):
 		return fmt.Errorf("spec.controlPlanes.count %d must be 1, 3 or 5", s.ControlPlanes.Count)
-	case len(s.ControlPlanes.Machines) == 0 && g == nil:
+	case len(s.ControlPlanes.Machines) == 0 && s.ControlPlanes.From == nil:
 		return errors.New("spec.controlPlanes.machines must list at least one control plane")
+	case s.ControlPlanes.From != nil && g == nil && s.ControlPlanes.Install == nil:
+		return errors.New("spec.controlPlanes.install must be set for machines from an inventory")
 	}
 	if err := roster.CheckName(in.Owner.Base()); err != nil {
 		return err

@@ -104,7 +104,7 @@ func (classes approvedClasses) clusters(existing *v1alpha1.TalosCluster, t *topo
 	c.SetNamespace(t.GetNamespace())
 	c.SetName(t.GetName())
 	p := roster.Cluster(t.Spec)
-	if t.Spec.ControlPlanes.From == nil {
+	if t.Spec.ControlPlanes.Class() == "" {
 		c.Spec.ForProvider = p
 		return []*v1alpha1.TalosCluster{c}
 	}
@@ -138,8 +138,8 @@ func (classes approvedClasses) allSamples(t *topology.TalosTopology) []roster.Ma
 		}
 		out = append(out, roster.FromClass(g, m, settings))
 	}
-	for _, p := range s.Pools {
-		if p.From != nil && p.From.Class == "" {
+	for _, p := range roster.Pools(s) {
+		if roster.UsesInventory(p) {
 			out = append(out, roster.FromInventory(p, v1alpha1.InventoryMachine{
 				Name: "any", Address: "192.0.2.1", HardwareAddress: "00:00:5e:00:53:01", Zone: "any",
 			}))

@@ -124,6 +124,7 @@ type document struct {
 	Metadata        metav1.ObjectMeta `json:"metadata"`
 	Spec            struct {
 		ForProvider   *v1alpha1.TalosMachineParameters `json:"forProvider"`
+		Ranges        []string                         `json:"ranges"`
 		Site          v1alpha1.SiteName                `json:"site"`
 		ControlPlanes topology.ControlPlanes           `json:"controlPlanes"`
 		Pools         []topology.Pool                  `json:"pools"`
@@ -143,10 +144,13 @@ func (d *document) namespace() string {
 	return d.Metadata.Namespace
 }
 
-// extendedField returns a changed field that gives existing approvals another meaning, or an empty string. before is empty for a new object.
+// extendedField returns a field whose change points the provider at other addresses, or an empty string. before is empty for a new object.
 func (d *document) extendedField(before *document) string {
-	if before.Kind != "" && before.Spec.Site != d.Spec.Site {
+	switch {
+	case before.Kind != "" && before.Spec.Site != d.Spec.Site:
 		return "spec.site"
+	case slices.ContainsFunc(d.Spec.Ranges, func(r string) bool { return !slices.Contains(before.Spec.Ranges, r) }):
+		return "spec.ranges"
 	}
 	return ""
 }

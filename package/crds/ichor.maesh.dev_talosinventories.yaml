@@ -26,6 +26,9 @@ spec:
     - jsonPath: .status.taken
       name: TAKEN
       type: integer
+    - jsonPath: .status.new
+      name: NEW
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: AGE
       type: date
@@ -33,8 +36,8 @@ spec:
     schema:
       openAPIV3Schema:
         description: |-
-          A TalosInventory lists spare machines in maintenance mode. Worker pools of a topology take machines from it to reach their replica
-          count. This lets users who cannot approve machines scale a pool with machines that were approved in advance.
+          A TalosInventory lists spare machines in maintenance mode. The pools and the control plane of a topology take machines from it.
+          This lets users who cannot approve machines scale a pool with machines that were approved in advance.
         properties:
           apiVersion:
             description: |-
@@ -60,13 +63,13 @@ spec:
                 description: Machines lists the machines that pools can use. They
                   are allocated in list order.
                 items:
-                  description: An InventoryMachine is a machine that a worker pool
-                    can use.
+                  description: An InventoryMachine is a machine that a pool or a control
+                    plane can use.
                   properties:
                     address:
-                      description: Address is the IP address or hostname of the machine's
-                        Talos API, with an optional port. The default port is 50000.
-                        Required.
+                      description: |-
+                        Address is the IP address or hostname of the machine's Talos API, with an optional port. The default port is 50000.
+                        Default: the address in spec.ranges at which a machine with uuid and hardwareAddress is found.
                       maxLength: 512
                       type: string
                       x-kubernetes-validations:
@@ -148,13 +151,33 @@ spec:
                   type: object
                   x-kubernetes-validations:
                   - message: 'address must be set: an IP address or a hostname, such
-                      as 192.0.2.11'
-                    rule: has(self.address)
+                      as 192.0.2.11. A machine in spec.ranges needs only uuid or hardwareAddress'
+                    rule: has(self.address) || ((has(self.uuid) || has(self.hardwareAddress))
+                      && !has(self.maintenanceAddress))
                 maxItems: 512
                 type: array
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              ranges:
+                description: |-
+                  Ranges lists the CIDRs that the provider scans for machines in maintenance mode, such as 192.0.2.0/24. Together they can have 1,024
+                  addresses. Adding a range requires permission to approve machines. Default: no scan.
+                items:
+                  maxLength: 43
+                  type: string
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: set
+                x-kubernetes-validations:
+                - message: each range must be a CIDR, such as 192.0.2.0/24
+                  rule: self.all(r, isCIDR(r))
+                - message: the ranges can have at most 1,024 addresses, which is one
+                    /22 or four /24. Use smaller ranges, or several inventories
+                  rule: 'self.filter(r, isCIDR(r)).map(r, (cidr(r).ip().family() ==
+                    4 ? 32 : 128) - cidr(r).prefixLength()).map(bits, bits > 10 ?
+                    2048 : [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024][bits]).sum()
+                    <= 1024'
               site:
                 description: |-
                   Site selects an entry in spec.sites of a ClusterProviderConfig. Only clusters of that site can use the machines. A change requires
@@ -224,7 +247,8 @@ spec:
                     an inventory machine.
                   properties:
                     address:
-                      description: Address is the address that the provider probed.
+                      description: Address is the address in the entry, or the one
+                        at which the scan has found the machine.
                       type: string
                     disks:
                       description: Disks lists up to 16 disks on which Talos can be
@@ -318,6 +342,85 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              new:
+                description: New names the machines of the scan that have neither
+                  an entry nor a TalosMachine.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
+              scan:
+                description: Scan is the result of the last scan.
+                properties:
+                  machines:
+                    description: Machines lists up to 256 machines in maintenance
+                      mode, in the order of their addresses. It includes those that
+                      have an entry.
+                    items:
+                      description: A DiscoveredMachine is a machine in maintenance
+                        mode that has responded to a scan.
+                      properties:
+                        address:
+                          description: Address is the current address of the machine.
+                          type: string
+                        disks:
+                          description: Disks lists up to 16 disks on which Talos can
+                            be installed.
+                          items:
+                            description: An InventoryDisk is a disk that a machine
+                              reports.
+                            properties:
+                              device:
+                                description: Device is the device path, such as /dev/sda.
+                                type: string
+                              model:
+                                description: Model is the disk model.
+                                type: string
+                              rotational:
+                                description: Rotational is true for a spinning disk.
+                                type: boolean
+                              size:
+                                description: Size is the disk size as formatted by
+                                  Talos, such as 480 GB.
+                                type: string
+                              transport:
+                                description: Transport is the disk interface, such
+                                  as nvme or sata.
+                                type: string
+                            required:
+                            - device
+                            type: object
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        hardwareAddresses:
+                          description: HardwareAddresses lists the permanent MAC addresses
+                            that the machine reports.
+                          items:
+                            type: string
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        name:
+                          description: Name is derived from the identity of the machine.
+                            `ichorctl approve` accepts it.
+                          type: string
+                        talosVersion:
+                          description: TalosVersion is the Talos version of its boot
+                            medium.
+                          type: string
+                        uuid:
+                          description: UUID is the SMBIOS UUID that the machine reports.
+                          type: string
+                      required:
+                      - address
+                      - name
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  problem:
+                    description: Problem describes why the list is incomplete or outdated,
+                      and the next step.
+                    type: string
+                type: object
               summary:
                 description: Summary is the number of available machines, as free/total.
                 type: string

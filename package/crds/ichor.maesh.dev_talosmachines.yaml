@@ -1231,6 +1231,21 @@ spec:
                       type: object
                     type: array
                     x-kubernetes-list-type: atomic
+                  moved:
+                    description: Moved is set while the provider reaches the machine
+                      at another address than that in the spec.
+                    properties:
+                      from:
+                        description: From is spec.forProvider.address at that time.
+                          An edit of that field ends the move.
+                        type: string
+                      to:
+                        description: To is the new address.
+                        type: string
+                    required:
+                    - from
+                    - to
+                    type: object
                   nodeMachineID:
                     description: NodeMachineID is the machine ID of that Node. It
                       is set only if the SMBIOS UUID does not identify the Node.

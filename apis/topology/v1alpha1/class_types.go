@@ -2,7 +2,6 @@ package v1alpha1
 
 import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
 // Labels and annotations of the resources that are composed from a TalosMachineClass.
@@ -37,21 +36,6 @@ const (
 	// LabelReservation marks a ConfigMap that reserves an address, and a VM that has such an address.
 	LabelReservation = Group + "/reservation"
 )
-
-// A ClassSource specifies the TalosMachineClass that creates the control plane nodes.
-type ClassSource struct {
-	// Class is the name of a TalosMachineClass. Required.
-	// +kubebuilder:validation:MaxLength=63
-	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$`
-	Class string `json:"class"`
-
-	// Parameters sets the parameters that the class declares. A change replaces the affected VMs, one at a time. Default: the defaults of
-	// the class.
-	// +optional
-	// +kubebuilder:validation:MaxProperties=32
-	// +nullable
-	Parameters *map[string]intstr.IntOrString `json:"parameters,omitempty"`
-}
 
 // Repair configures the automatic replacement of dead workers.
 type Repair struct {

@@ -27,13 +27,13 @@ type TalosTopology struct {
 // A TalosTopologySpec defines the desired state of a cluster and its machines.
 // +kubebuilder:validation:XValidation:rule="has(self.secretsRef) == has(oldSelf.secretsRef) && (!has(self.secretsRef) || (self.secretsRef.name == oldSelf.secretsRef.name && self.secretsRef.key == oldSelf.secretsRef.key))",message="spec.secretsRef is immutable: a cluster keeps the PKI that it was created with"
 // +kubebuilder:validation:XValidation:rule="!has(oldSelf.network) || (has(self.network) && self.network == oldSelf.network)",message="spec.network is immutable once set: Kubernetes cannot change its networks in place"
-// +kubebuilder:validation:XValidation:rule="has(self.endpoint) || (has(self.controlPlanes) && has(self.controlPlanes.from))",message="endpoint must be set: the https URL of the Kubernetes API of the cluster, such as https://192.0.2.10:6443"
-// +kubebuilder:validation:XValidation:rule="has(self.versions) || (has(self.controlPlanes) && has(self.controlPlanes.from))",message="versions.talos and versions.kubernetes must be set, such as v1.13.9 and v1.35.4"
+// +kubebuilder:validation:XValidation:rule="has(self.endpoint) || (has(self.controlPlanes) && has(self.controlPlanes.from) && has(self.controlPlanes.from.class))",message="endpoint must be set: the https URL of the Kubernetes API of the cluster, such as https://192.0.2.10:6443"
+// +kubebuilder:validation:XValidation:rule="has(self.versions) || (has(self.controlPlanes) && has(self.controlPlanes.from) && has(self.controlPlanes.from.class))",message="versions.talos and versions.kubernetes must be set, such as v1.13.9 and v1.35.4"
 // +kubebuilder:validation:XValidation:rule="has(self.controlPlanes)",message="controlPlanes must be set: a count, and a list of machines or a class"
 // +kubebuilder:validation:XValidation:rule="!has(self.restoreFrom) || has(self.secretsRef)",message="restoreFrom requires secretsRef: a snapshot can only be used with the PKI of its cluster"
 type TalosTopologySpec struct {
 	// Endpoint is the HTTPS URL, with a port, at which nodes and users reach the Kubernetes API, such as https://192.0.2.10:6443. Use a
-	// virtual IP, a load balancer or the address of the only control plane node. Required unless controlPlanes.from is set.
+	// virtual IP, a load balancer or the address of the only control plane node. Required unless controlPlanes.from.class is set.
 	// Default: the endpoint of that class. If the class has none, the VMs are created and the cluster waits for this field.
 	// +optional
 	// +kubebuilder:validation:MaxLength=512
@@ -168,7 +168,8 @@ type TalosTopologySpec struct {
 // ControlPlanes are the machines that run etcd and the Kubernetes control plane.
 //
 // +kubebuilder:validation:XValidation:rule="has(self.install) || !has(self.machines) || self.machines.all(m, has(m.install))",message="install must be set: in spec.controlPlanes, or for each of its machines"
-// +kubebuilder:validation:XValidation:rule="has(self.machines) || has(self.from)",message="controlPlanes needs machines: list them in machines, or set from.class to the name of a TalosMachineClass"
+// +kubebuilder:validation:XValidation:rule="has(self.machines) || has(self.from)",message="controlPlanes needs machines: list them in machines, or set from.inventory or from.class"
+// +kubebuilder:validation:XValidation:rule="has(self.install) || !has(self.from) || has(self.from.class)",message="install must be set in spec.controlPlanes for machines from an inventory"
 type ControlPlanes struct {
 	// Count is the number of control plane nodes outside of a replacement: 1, 3 or 5. To replace a node, add the new machine to machines and
 	// name the old one in spec.removals. A healthy machine is removed after the new one has joined. A failed machine is removed as soon as
@@ -184,11 +185,11 @@ type ControlPlanes struct {
 
 	Settings `json:",inline"`
 
-	// From specifies a TalosMachineClass that creates VMs when fewer machines than count are listed. The machines are named cp-1, cp-2 and
-	// so on. If you reduce count, machines are removed one at a time: outdated and unready machines first, then those in the most crowded
-	// failure domain, then the most recently added.
+	// From supplies machines when fewer than count are listed. Those of a TalosInventory are named cp- and the name of their entry. The VMs
+	// of a TalosMachineClass are named cp-1, cp-2 and so on. If you reduce count, the most recently added machines are removed, one at a
+	// time. With a class, outdated and unready machines go first, and then those in the most crowded failure domain.
 	// +optional
-	From *ClassSource `json:"from,omitempty"`
+	From *Source `json:"from,omitempty"`
 
 	// Machines lists the control plane nodes. Required unless from is set.
 	// +optional
@@ -199,13 +200,19 @@ type ControlPlanes struct {
 	Machines []Machine `json:"machines,omitempty"`
 }
 
+// Class returns the name of the class of the control plane, or an empty string.
+func (c ControlPlanes) Class() string {
+	if c.From == nil {
+		return ""
+	}
+	return c.From.Class
+}
+
 // A Pool is a set of workers with common settings.
 //
 // +kubebuilder:validation:XValidation:rule="has(self.install) || ((!has(self.from) || has(self.from.class)) && (!has(self.machines) || self.machines.all(m, has(m.install))))",message="install must be set: in the pool, or for each of its machines"
 // +kubebuilder:validation:XValidation:rule="has(self.from) || !has(self.replicas) || self.replicas <= (has(self.machines) ? size(self.machines) : 0)",message="replicas cannot exceed the number of machines in the pool. List more machines, or lower replicas"
 // +kubebuilder:validation:XValidation:rule="has(self.from) || has(self.machines)",message="a pool needs machines: list them in machines, or set from.inventory or from.class"
-// +kubebuilder:validation:XValidation:rule="!has(self.from) || has(self.from.inventory) != has(self.from.class)",message="from of a pool must set exactly one of inventory, the name of a TalosInventory, and class, the name of a TalosMachineClass"
-// +kubebuilder:validation:XValidation:rule="!has(self.from) || (has(self.from.class) ? !has(self.from.selector) : !has(self.from.parameters))",message="from.selector requires from.inventory, and from.parameters requires from.class"
 // +kubebuilder:validation:XValidation:rule="!has(self.repair) || (has(self.from) && has(self.from.class))",message="repair requires from.class, because it replaces a dead worker with a new VM"
 // +kubebuilder:validation:XValidation:rule="!has(self.from) || has(self.replicas)",message="a pool that sets from must also set replicas: the number of machines to run"
 type Pool struct {
@@ -243,7 +250,10 @@ type Pool struct {
 	Machines []Machine `json:"machines,omitempty"`
 }
 
-// A Source specifies the inventory or the class that supplies machines to a pool.
+// A Source specifies the inventory or the class that supplies machines to a pool or to the control plane.
+//
+// +kubebuilder:validation:XValidation:rule="has(self.inventory) != has(self.class)",message="from must set exactly one of inventory, the name of a TalosInventory, and class, the name of a TalosMachineClass"
+// +kubebuilder:validation:XValidation:rule="has(self.class) ? !has(self.selector) : !has(self.parameters)",message="from.selector requires from.inventory, and from.parameters requires from.class"
 type Source struct {
 	// Inventory is the name of a TalosInventory in the namespace of the cluster. Required unless class is set.
 	// +optional
@@ -251,7 +261,7 @@ type Source struct {
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$`
 	Inventory string `json:"inventory,omitempty"`
 
-	// Selector restricts which inventory machines the pool uses. Default: any machine.
+	// Selector restricts which inventory machines are used. Default: any machine.
 	// +optional
 	// +structType=atomic
 	Selector *Selector `json:"selector,omitempty"`

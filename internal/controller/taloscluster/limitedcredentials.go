@@ -95,7 +95,7 @@ func (j credentialsJob) pendingWrites(ctx context.Context, c *v1alpha1.TalosClus
 	w := desiredCredentialsOf(c, facts.Cluster{}, p)
 	for i := range machines.Items {
 		if m := &machines.Items[i]; m.IsApprovedControlPlane(c.GetName()) {
-			w.endpoints = append(w.endpoints, m.Spec.ForProvider.Address)
+			w.endpoints = append(w.endpoints, m.Address())
 		}
 	}
 	slices.Sort(w.endpoints)

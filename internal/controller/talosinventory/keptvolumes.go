@@ -20,7 +20,7 @@ func trackKeptVolumes(now, before []v1alpha1.InventoryMachineStatus, machines []
 	for i := range now {
 		s := &now[i]
 		if j := slices.IndexFunc(before, func(b v1alpha1.InventoryMachineStatus) bool {
-			return len(b.KeptVolumes) > 0 && (b.Name == s.Name || b.Address == s.Address)
+			return len(b.KeptVolumes) > 0 && (b.Name == s.Name || (b.Address == s.Address && s.Address != ""))
 		}); j >= 0 {
 			s.KeptVolumes, s.LastCluster = before[j].KeptVolumes, before[j].LastCluster
 		}

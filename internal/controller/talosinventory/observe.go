@@ -38,15 +38,15 @@ type talosAPI interface {
 	Disks(ctx context.Context) ([]talos.Disk, error)
 }
 
-// observeMachines returns the status of each listed machine. It queries only the machines that no TalosMachine has claimed.
-func (r *reconciler) observeMachines(ctx context.Context, inventory *v1alpha1.TalosInventory) ([]v1alpha1.InventoryMachineStatus, error) {
+// observe sets the status of each listed machine, and names the new ones. It queries only the machines that no TalosMachine has claimed.
+func (r *reconciler) observe(ctx context.Context, inventory *v1alpha1.TalosInventory) error {
 	machines := &v1alpha1.TalosMachineList{}
 	if err := r.kube.List(ctx, machines); err != nil {
-		return nil, fmt.Errorf("cannot list TalosMachines: %w", err)
+		return fmt.Errorf("cannot list TalosMachines: %w", err)
 	}
 	policies, err := survey.Policies(ctx, r.reader)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	listed, claims := inventory.Spec.Machines, claimIndex{identify.Index(machines.Items...), inventory.GetNamespace(), inventory.Spec.Site}
 	via, routeErr := connect.RouteTo(ctx, r.reader, claims.namespace, claims.site)
@@ -55,16 +55,23 @@ func (r *reconciler) observeMachines(ctx context.Context, inventory *v1alpha1.Ta
 	g.SetLimit(maxConcurrentProbes)
 	for i, m := range listed {
 		g.Go(func() error {
-			out[i] = v1alpha1.InventoryMachineStatus{Name: m.Name, Address: m.Address}
+			s, problem := &out[i], ""
+			if m.Address == "" {
+				m.Address, problem = locate(m, inventory.Status.Scan.Machines)
+			}
+			s.Name, s.Address = m.Name, m.Address
 			subject := survey.PolicyMachine(m.Address, m.MaintenanceAddress, m.UUID, m.MaintenanceFingerprint)
-			if by := claimedBy(claims, m); by != "" && !mayShareUUID(claims, m) {
-				out[i].State, out[i].TakenBy = v1alpha1.InventoryTaken, by
-			} else if v := machinepolicy.Check(policies, subject); v != nil {
-				out[i].State, out[i].Message = v1alpha1.InventoryRefused, strings.ReplaceAll(v.Message, "spec.forProvider.", "")
-			} else if routeErr != nil {
-				out[i].State, out[i].Message = v1alpha1.InventoryUnreachable, routeErr.Error()
-			} else {
-				probeMachine(ctx, r.open(via, cmp.Or(m.MaintenanceAddress, m.Address), m.MaintenanceFingerprint), m, claims, &out[i])
+			switch by, v := claimedBy(claims, m), machinepolicy.Check(policies, subject); {
+			case by != "" && !mayShareUUID(claims, m):
+				s.State, s.TakenBy = v1alpha1.InventoryTaken, by
+			case problem != "":
+				s.State, s.Message = v1alpha1.InventoryUnreachable, problem
+			case v != nil:
+				s.State, s.Message = v1alpha1.InventoryRefused, strings.ReplaceAll(v.Message, "spec.forProvider.", "")
+			case routeErr != nil:
+				s.State, s.Message = v1alpha1.InventoryUnreachable, routeErr.Error()
+			default:
+				probeMachine(ctx, r.open(via, cmp.Or(m.MaintenanceAddress, m.Address), m.MaintenanceFingerprint), m, claims, s)
 			}
 			return nil
 		})
@@ -72,7 +79,34 @@ func (r *reconciler) observeMachines(ctx context.Context, inventory *v1alpha1.Ta
 	_ = g.Wait() // Query errors are reported in the state of each machine.
 	refuseDuplicates(out)
 	trackKeptVolumes(out, inventory.Status.Machines, machines.Items)
-	return out, ctx.Err()
+	inventory.Status.Machines, inventory.Status.New = out, newMachines(inventory, claims)
+	return ctx.Err()
+}
+
+// locate returns the address at which a scan has found the machine of an entry, or why it has not.
+func locate(m v1alpha1.InventoryMachine, scanned []v1alpha1.DiscoveredMachine) (at, problem string) {
+	found := slices.DeleteFunc(slices.Clone(scanned), func(d v1alpha1.DiscoveredMachine) bool { return !m.Identifies(d) })
+	switch len(found) {
+	case 0:
+		return "", "No scan has found the machine in maintenance mode. Start it, or add its network to spec.ranges"
+	case 1:
+		return found[0].Address, ""
+	}
+	return "", fmt.Sprintf("The machines at %s and %s both match this entry. Set a hardwareAddress that only one of them has",
+		found[0].Address, found[1].Address)
+}
+
+// newMachines names the machines of the scan that have neither an entry nor a TalosMachine.
+func newMachines(inventory *v1alpha1.TalosInventory, claims claimIndex) (names []string) {
+	for _, d := range inventory.Status.Scan.Machines {
+		isListed := slices.ContainsFunc(inventory.Spec.Machines, func(m v1alpha1.InventoryMachine) bool {
+			return m.Identifies(d) || (m.UUID+m.HardwareAddress == "" && address.Normalize(cmp.Or(m.MaintenanceAddress, m.Address)) == d.Address)
+		})
+		if !isListed && claims.ClaimedBy(claims.offer("", d.UUID, d.HardwareAddresses...)) == "" {
+			names = append(names, d.Name)
+		}
+	}
+	return names
 }
 
 // A claimIndex holds the claims of all TalosMachines, for the inventories of one namespace.
@@ -90,7 +124,8 @@ func (c claimIndex) offer(at, uuid string, hardware ...string) identity.Claim {
 
 // claimedBy returns the TalosMachine that claims the address or the pins of an entry, or an empty string.
 func claimedBy(claims claimIndex, m v1alpha1.InventoryMachine) string {
-	return claims.ClaimedBy(claims.offer(m.Address, m.UUID, strings.Fields(strings.ToLower(m.HardwareAddress))...))
+	hardware := strings.ToLower(m.HardwareAddress)
+	return cmp.Or(claims.ClaimedBy(claims.offer(m.Address, m.UUID, strings.Fields(hardware)...)), claims.PinnedBy(claims.namespace, hardware))
 }
 
 // mayShareUUID reports whether an entry matches a claim only by a UUID that is not unique. The hardware addresses of its machine then

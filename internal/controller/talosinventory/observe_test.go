@@ -223,13 +223,12 @@ func TestObserveMachines(t *testing.T) {
 			for i := range tc.listed {
 				tc.listed[i].Name = string(rune('a' + i))
 			}
-			machines, err := r.observeMachines(t.Context(),
-				&v1alpha1.TalosInventory{Namespace: "own", Spec: v1alpha1.TalosInventorySpec{Machines: tc.listed}})
-			if err != nil {
+			inventory := &v1alpha1.TalosInventory{Namespace: "own", Spec: v1alpha1.TalosInventorySpec{Machines: tc.listed}}
+			if err := r.observe(t.Context(), inventory); err != nil {
 				t.Fatal(err)
 			}
 			var got []says
-			for _, m := range machines {
+			for _, m := range inventory.Status.Machines {
 				got = append(got, says{m.State, m.TakenBy})
 				if why := m.Message != ""; why != (m.State != v1alpha1.InventoryFree && m.State != v1alpha1.InventoryTaken) {
 					t.Errorf("%s says %q", m.State, m.Message)

@@ -1,8 +1,9 @@
-// Package talosinventory reports whether each machine of a TalosInventory is available to a pool. It must never change or select a
-// machine; topologies select machines.
+// Package talosinventory scans the ranges of a TalosInventory, and reports whether each of its machines is available to a pool. It must
+// never change, approve or select a machine.
 package talosinventory
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -15,7 +16,9 @@ import (
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
@@ -27,8 +30,33 @@ import (
 
 const name = "talosinventory." + v1alpha1.Group
 
-// Setup adds the TalosInventory controller, which queries machines through the connection pool.
+// Setup adds the TalosInventory controllers, which query machines through the connection pool.
 func Setup(mgr ctrl.Manager, o wiring.Options) error {
+	if err := cmp.Or(setupStates(mgr, o), setupScans(mgr, o)); err != nil {
+		return fmt.Errorf("cannot set up the %s controllers: %w", v1alpha1.TalosInventoryKind, err)
+	}
+	return nil
+}
+
+func setupScans(mgr ctrl.Manager, o wiring.Options) error {
+	s := &scanner{kube: mgr.GetClient(), reader: mgr.GetAPIReader(), clock: o.Clock, open: func(via route.Route, address string) session {
+		return o.Pool.Maintenance(address, "").Via(via).WithTimeouts(scanTimeout, scanTimeout).Session()
+	}}
+	o.MaxConcurrentReconciles = scanWorkers
+	return ctrl.NewControllerManagedBy(mgr).
+		Named("scan."+name).
+		WithOptions(o.ForControllerRuntime()).
+		For(&v1alpha1.TalosInventory{}, builder.WithPredicates(resource.DesiredStateChanged())).
+		Complete(o.Shard.Wrap(mgr.GetClient(), &v1alpha1.TalosInventory{}, s))
+}
+
+var scanChanged = predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
+	before, _ := e.ObjectOld.(*v1alpha1.TalosInventory)
+	now, _ := e.ObjectNew.(*v1alpha1.TalosInventory)
+	return !equality.Semantic.DeepEqual(before.Status.Scan, now.Status.Scan)
+}}
+
+func setupStates(mgr ctrl.Manager, o wiring.Options) error {
 	o.MaxConcurrentReconciles = min(o.MaxConcurrentReconciles, ratelimit.FewWorkers)
 	r := &reconciler{
 		kube: mgr.GetClient(), reader: mgr.GetAPIReader(), poll: o.PollInterval,
@@ -36,20 +64,16 @@ func Setup(mgr ctrl.Manager, o wiring.Options) error {
 			return o.Pool.Maintenance(address, fingerprint).Via(via)
 		},
 	}
-	err := ctrl.NewControllerManagedBy(mgr).
+	return ctrl.NewControllerManagedBy(mgr).
 		Named(name).
 		WithOptions(o.Pace.Options(mgr.GetClient(), &v1alpha1.TalosInventory{}, o.ForControllerRuntime())).
-		For(&v1alpha1.TalosInventory{}, builder.WithPredicates(resource.DesiredStateChanged())).
+		For(&v1alpha1.TalosInventory{}, builder.WithPredicates(predicate.Or(resource.DesiredStateChanged(), scanChanged))).
 		Watches(
 			&v1alpha1.TalosMachine{},
 			handler.EnqueueRequestsFromMapFunc(r.inventoriesForMachine),
 			builder.WithPredicates(resource.DesiredStateChanged(), ratelimit.SkipInitialList()),
 		).
 		Complete(o.Shard.Wrap(mgr.GetClient(), &v1alpha1.TalosInventory{}, r))
-	if err != nil {
-		return fmt.Errorf("cannot set up the %s controller: %w", v1alpha1.TalosInventoryKind, err)
-	}
-	return nil
 }
 
 type reconciler struct {
@@ -68,11 +92,10 @@ func (r *reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 		return reconcile.Result{}, client.IgnoreNotFound(err)
 	}
 	before := inventory.Status.DeepCopy()
-	machines, err := r.observeMachines(ctx, inventory)
-	if err != nil {
+	if err := r.observe(ctx, inventory); err != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot observe the machines of TalosInventory %q: %w", req.Name, err)
 	}
-	inventory.Status.Machines = machines
+	machines := inventory.Status.Machines
 	inventory.Status.Free = countInState(machines, v1alpha1.InventoryFree)
 	inventory.Status.Taken = countInState(machines, v1alpha1.InventoryTaken)
 	inventory.Status.Summary = fmt.Sprintf("%d/%d", inventory.Status.Free, len(machines))

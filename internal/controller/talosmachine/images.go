@@ -51,7 +51,7 @@ func (e *external) fetch(ctx context.Context, mg *v1alpha1.TalosMachine, purpose
 	t := act.Target{
 		ID: idOf(mg), Name: mg.GetName(), Namespace: mg.GetNamespace(), UUID: mg.PinnedUUID(), HardwareAddress: mg.PinnedHardwareAddress(),
 	}
-	return e.actor.FetchImages(ctx, t, e.clients, mg.Spec.ForProvider.Address, act.Images{For: purpose, Pods: i.Pods, System: i.System})
+	return e.actor.FetchImages(ctx, t, e.clients, mg.Address(), act.Images{For: purpose, Pods: i.Pods, System: i.System})
 }
 
 // setInstallerPullStatus records that the installer of a Talos upgrade could not be pulled, until a later step has succeeded.

@@ -89,6 +89,9 @@ type observation struct {
 func (e *external) observe(ctx context.Context, mg *v1alpha1.TalosMachine) error {
 	record, err := mg.RemovalRecord()
 	removed := record != nil && record.Completed
+	if err == nil && !removed {
+		err = e.followMove(ctx, mg)
+	}
 	switch {
 	case err != nil:
 		return err
@@ -267,7 +270,7 @@ func (e *external) observeUnreachable(ctx context.Context, mg *v1alpha1.TalosMac
 	isSilent := slices.Contains([]talos.Class{talos.Unreachable, talos.Timeout, talos.ProxyFailed}, talos.ClassOf(cause))
 	// After an upgrade, Talos 1.14 denies all calls for some seconds.
 	if !mg.Spec.ForProvider.OutOfService && (isSilent || e.observed.locked) {
-		api := e.clients.Machine(mg.Spec.ForProvider.Address)
+		api := e.clients.Machine(mg.Address())
 		e.watches.Machines.AwaitReturn(mg, func(ctx context.Context) error { //nolint:contextcheck // The probe outlives the reconcile.
 			_, err := api.System(ctx)
 			return err
@@ -311,7 +314,7 @@ func (e *external) observeConfigured(ctx context.Context, mg *v1alpha1.TalosMach
 	}
 	o.phase, o.facts, o.annotated = phaseConfigured, f, annotateJoined(mg, f, o.Live) || o.annotated
 	o.drift, err = e.drift.Detect(ctx, drift.Input{
-		Subject: e.subject(mg), API: e.clients.Machine(mg.Spec.ForProvider.Address), Facts: f, Locked: o.locked, LockedSince: o.lockedSince,
+		Subject: e.subject(mg), API: e.clients.Machine(mg.Address()), Facts: f, Locked: o.locked, LockedSince: o.lockedSince,
 		TracksInstaller: e.actor.HasUnrecordedResult(disruptionOf(mg, purposeConfig)), FailedPull: e.failedPull(f, mg),
 	})
 	if err != nil {

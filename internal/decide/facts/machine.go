@@ -49,7 +49,7 @@ type Machine struct {
 type Declared struct {
 	// Generation is that of the TalosMachine.
 	Generation int64
-	// Address is the Talos API address in the spec. MaintenanceAddress is the address in maintenance mode, or empty if it is the same.
+	// Address is the current Talos API address. MaintenanceAddress is the address in maintenance mode, or empty if it is the same.
 	Address, MaintenanceAddress string
 	// Approved, Deleting and AllowDelete are read from the TalosMachine. They report that the machine may be configured, that its removal
 	// is requested, and that a user has allowed the deletion.

@@ -20,6 +20,8 @@ type Claim struct {
 	// IsEstablished is true if the machine was observed as a member of its cluster. IsRemoved is true if its removal is complete, so
 	// that the hardware can be reused.
 	IsApproved, IsEstablished, IsRemoved bool
+	// HasMoved is true if the machine has proved its identity at Address, which is not that in its spec.
+	HasMoved bool
 }
 
 // At returns a normalized address together with its site, because each site has its own addresses.
@@ -32,7 +34,7 @@ func At(site, address string) string {
 
 // Conflicts reports whether c and d may refer to the same machine.
 func (c Claim) Conflicts(d Claim) bool {
-	return c.overlaps(d) && (c.Address == d.Address || !c.hasOtherHardware(d.hardwareAddresses()))
+	return c.overlaps(d) && (c.sharesAddress(d) || !c.hasOtherHardware(d.hardwareAddresses()))
 }
 
 // Blocks reports whether c keeps the provider from changing the machine of d. Machines with one UUID block each other until both have
@@ -61,7 +63,14 @@ func (c Claim) countsAgainst(d Claim) bool {
 // overlaps reports whether c has the address or the UUID of d. An unapproved claim never counts against an approved machine.
 func (c Claim) overlaps(d Claim) bool {
 	hasUUID := c.UUID != "" && c.UUID == d.UUID && (c.Namespace == d.Namespace || c.hasConfirmedUUID())
-	return c.countsAgainst(d) && (c.IsApproved || !d.IsApproved) && (c.Address == d.Address || hasUUID)
+	return c.countsAgainst(d) && (c.IsApproved || !d.IsApproved) && (c.sharesAddress(d) || hasUUID)
+}
+
+// sharesAddress reports whether two claims compete for an address. A member that has got the lease of another member does not, because
+// each call checks which of the two responds.
+func (c Claim) sharesAddress(d Claim) bool {
+	hasTakenLease := (c.HasMoved || d.HasMoved) && c.IsEstablished && d.IsEstablished && c.Qualified != d.Qualified
+	return c.Address == d.Address && !hasTakenLease
 }
 
 // SharesUUID reports whether c claims the UUID of d, and is not known to be the same hardware.
@@ -105,6 +114,9 @@ type Index map[string][]*Claim
 
 // Add adds a claim. An approved claim precedes the others.
 func (x Index) Add(c *Claim) {
+	if c.Pin != "" {
+		x["pin "+c.Pin] = append(x["pin "+c.Pin], c)
+	}
 	for _, key := range c.Keys() {
 		if len(x[key]) > 0 && c.IsApproved && !x[key][0].IsApproved {
 			x[key] = slices.Insert(x[key], 0, c)
@@ -129,6 +141,16 @@ func (x Index) ClaimedBy(offer Claim) string {
 	return ""
 }
 
+// PinnedBy is like ClaimedBy for an offer that has only a hardware address.
+func (x Index) PinnedBy(namespace, hardwareAddress string) string {
+	for _, c := range x["pin "+hardwareAddress] {
+		if c.countsAgainst(Claim{Namespace: namespace}) {
+			return c.Namespace + "/" + c.Name
+		}
+	}
+	return ""
+}
+
 // IsSharedUUID reports whether a TalosMachine claims the UUID of an offer without an address, together with a pinned hardware address.
 func (x Index) IsSharedUUID(offer Claim) bool {
 	return slices.ContainsFunc(x.Candidates(offer), func(c *Claim) bool { return c.Pin != "" && c.overlaps(offer) })
@@ -147,8 +169,6 @@ func (x Index) AddUnique(c *Claim) (other, field string) {
 			return d.Name, "hardwareAddress"
 		}
 	}
-	if x.Add(c); c.Pin != "" {
-		x["pin "+c.Pin] = append(x["pin "+c.Pin], c)
-	}
+	x.Add(c)
 	return "", ""
 }

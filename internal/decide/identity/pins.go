@@ -9,7 +9,7 @@ import (
 
 // Pins holds what a TalosMachine has pinned and recorded about its machine.
 type Pins struct {
-	// Address is the address in the spec. HasMaintenanceAddress is true if the spec also has a maintenance address.
+	// Address is the current address. HasMaintenanceAddress is true if the spec also has a maintenance address.
 	Address               string
 	HasMaintenanceAddress bool
 	// UUID is the pinned UUID without its hardware address, or empty. Claimed is the pinned or else the observed UUID with that address.
@@ -48,6 +48,19 @@ func (p Pins) Check(s Sighting) error {
 			"spec.forProvider.hardwareAddress to its new address", p.Address, p.Hardware)
 	}
 	return nil
+}
+
+// Follows reports whether the provider follows a machine to the address of a sighting. A configured machine has proved its identity with
+// the keys of its cluster, but a control plane has also changed its etcd peer address. A machine in maintenance mode proves nothing, so
+// its approval must have been given to its identity instead of an address.
+func (p Pins) Follows(s Sighting, role facts.Role, isApprovedAnywhere bool) bool {
+	switch {
+	case p.UUID+p.Hardware == "", p.Check(s) != nil:
+		return false
+	case s.IsInMaintenance:
+		return isApprovedAnywhere
+	}
+	return p.IsBound && role == facts.Worker
 }
 
 // IsFirst reports whether the status lacks the observed identity. Other TalosMachines find duplicates through that status.

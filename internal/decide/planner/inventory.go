@@ -13,13 +13,19 @@ func (p *planning) listOffers(pool Pool) {
 		isUsed := len(p.machinesAt[o.At]) > 0 || p.listed.at[o.At] != "" // The inventory status may not reflect that yet.
 		switch m := p.machines[o.Name]; {
 		case p.listed.has[o.Name], p.vms[o.Name] != nil:
-		case m != nil && m.Pool == pool.Name && m.At == o.At:
-			o.Approved, o.Identity = m.Approved, m.Identity
+		case m != nil && m.Pool == pool.Name && o.describes(m):
+			o.Approved, o.Identity, o.At = m.Approved, m.Identity, m.At
 			p.listed.add(o.Entry)
 		case m == nil && o.IsFree && o.IsSelected && !isUsed && o.NameErr == nil:
 			p.listed.add(o.Entry)
 		}
 	}
+}
+
+// describes reports whether an offer has the address or the pins of a machine.
+func (o Offer) describes(m *Machine) bool {
+	hasPins := o.UUID+o.HardwareAddress != "" && o.UUID == m.UUID && o.HardwareAddress == m.HardwareAddress
+	return hasPins || o.At == m.At || o.Address == m.Address
 }
 
 // describeShortage describes a pool with fewer machines than replicas, and the next step.
@@ -34,5 +40,5 @@ func describeShortage(pool Pool, has int) string {
 		}
 	}
 	return fmt.Sprintf("%s (%d of %d: TalosInventory %q %s. Add machines to the inventory, approve them, or lower replicas)",
-		pool.Name, has, pool.Replicas, pool.Inventory, why)
+		pool, has, pool.Replicas, pool.Inventory, why)
 }

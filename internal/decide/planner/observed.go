@@ -99,11 +99,11 @@ type Entry struct {
 	Role       Role
 	Source     Source
 	Approved   bool
-	// At is the normalized address.
+	// At is the normalized address, or that to which the machine has moved.
 	At string
 }
 
-// A Pool is a pool with replicas.
+// A Pool is a pool with replicas, or a control plane that uses an inventory. The control plane has no name.
 type Pool struct {
 	Name     string
 	Replicas int
@@ -113,6 +113,8 @@ type Pool struct {
 	Offers        []Offer
 	IsUnavailable bool
 }
+
+func (p Pool) String() string { return cmp.Or(p.Name, "the control plane") }
 
 // An Offer is a machine in an inventory.
 type Offer struct {

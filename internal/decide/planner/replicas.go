@@ -16,7 +16,7 @@ func (p *planning) applyReplicas() {
 		p.request(surplus...)
 		switch {
 		case pool.IsUnavailable:
-			p.out.MissingInventory = append(p.out.MissingInventory, fmt.Sprintf("%s (TalosInventory %q)", pool.Name, pool.Inventory))
+			p.out.MissingInventory = append(p.out.MissingInventory, fmt.Sprintf("%s (TalosInventory %q)", pool, pool.Inventory))
 		case len(taken) < pool.Replicas && !pool.HasClass:
 			p.out.Short = append(p.out.Short, describeShortage(pool, len(taken)))
 		}

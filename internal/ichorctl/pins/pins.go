@@ -49,6 +49,12 @@ func Identity(all []Hardware, i int) (uuid, hardwareAddress string) {
 	return h.UUID, hardwareAddress
 }
 
+// Strict is like Identity, but always sets a hardware address if the machine has one, because a machine with its UUID may appear later.
+func Strict(all []Hardware, i int) (uuid, hardwareAddress string) {
+	uuid, hardwareAddress = Identity(all, i)
+	return uuid, cmp.Or(hardwareAddress, all[i].addressNotIn(slices.Concat(all[:i], all[i+1:])...))
+}
+
 // Installer returns the installer that keeps an image in a Talos version, or nil if none is needed. It names the customizations if they
 // reproduce the schematic ID. definition is the schematic in YAML.
 func Installer(r installer.Running, definition, version string) *v1alpha1.Installer {

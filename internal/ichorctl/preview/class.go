@@ -103,7 +103,7 @@ func (d *ClusterObjects) addNote(text string) {
 // withClassDefaults returns a topology with the endpoint and the versions that it takes from its class or from the existing cluster. It
 // uses samples for values that are not known yet, so that configurations can be rendered.
 func (d *ClusterObjects) withClassDefaults(t *topology.TalosTopology, before ClusterObjects) *topology.TalosTopology {
-	if t.Spec.ControlPlanes.From == nil {
+	if t.Spec.ControlPlanes.Class() == "" {
 		return t
 	}
 	t = t.DeepCopy()
@@ -181,7 +181,7 @@ func (d *ClusterObjects) applyClassChange(before ClusterObjects) {
 // changedEndpointResources returns the endpoint resources that a changed class would create or update for a topology without an endpoint.
 func (f *Files) changedEndpointResources(key types.NamespacedName, before, after ClusterObjects) []string {
 	t := cmp.Or(f.topologies[key], before.Stored)
-	if t == nil || t.Spec.ControlPlanes.From == nil || t.Spec.Endpoint != "" {
+	if t == nil || t.Spec.ControlPlanes.Class() == "" || t.Spec.Endpoint != "" {
 		return nil
 	}
 	name := t.Spec.ControlPlanes.From.Class

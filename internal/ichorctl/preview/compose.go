@@ -194,14 +194,15 @@ func (d *ClusterObjects) addMachine(t *topology.TalosTopology, r roster.Roster, 
 func rosterWithSamples(t *topology.TalosTopology, before ClusterObjects) roster.Roster {
 	s, inventories := t.Spec.DeepCopy(), map[string]*v1alpha1.TalosInventory{}
 	names := slices.SortedFunc(maps.Keys(before.Machines), func(a, b string) int { return cmp.Or(len(a)-len(b), cmp.Compare(a, b)) })
-	for _, p := range s.Pools {
+	for _, p := range roster.Pools(*s) {
 		if !roster.UsesInventory(p) || p.Replicas == nil || slices.Contains(before.MissingInventories, p.From.Inventory) {
 			continue
 		}
-		own := &v1alpha1.TalosInventory{}
+		own := &v1alpha1.TalosInventory{Spec: v1alpha1.TalosInventorySpec{Site: s.Site}}
 		for _, name := range names {
 			m := before.Machines[name]
-			if entry, ok := strings.CutPrefix(name, t.GetName()+"-"+p.Name+"-"); ok && m.GetLabels()[topology.LabelPool] == p.Name && !hasVM(m) {
+			entry, ok := strings.CutPrefix(name, t.GetName()+"-"+roster.InventoryPrefix(p))
+			if ok && m.GetLabels()[topology.LabelPool] == p.Name && !hasVM(m) {
 				zone := m.Spec.ForProvider.Node.Labels[corev1.LabelTopologyZone]
 				own.Spec.Machines = append(own.Spec.Machines, v1alpha1.InventoryMachine{Name: entry, Zone: zone})
 			}
@@ -223,7 +224,7 @@ func rosterWithSamples(t *topology.TalosTopology, before ClusterObjects) roster.
 // InventoryNames returns the inventories that the topology of a cluster uses, and that the files do not contain.
 func (f *Files) InventoryNames(key types.NamespacedName) []string {
 	var names []string
-	for _, p := range cmp.Or(f.topologies[key], &topology.TalosTopology{}).Spec.Pools {
+	for _, p := range roster.Pools(cmp.Or(f.topologies[key], &topology.TalosTopology{}).Spec) {
 		if roster.UsesInventory(p) && f.sources[inventoryID(key.Namespace, p.From.Inventory)] == "" {
 			names = append(names, p.From.Inventory)
 		}

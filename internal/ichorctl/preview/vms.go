@@ -137,7 +137,7 @@ func (c *groupClass) evaluateRevision(v vm) (effect Effect, cause string) {
 }
 
 // describeTemplateChange lists the changed fields of a VM. It omits their values, because a template may contain secrets.
-func (c *groupClass) describeTemplateChange(v vm, was topology.ClassSource, object map[string]any) string {
+func (c *groupClass) describeTemplateChange(v vm, was topology.Source, object map[string]any) string {
 	use, _ := machineclass.Resolve(c.before.Classes[was.Class], was, c.owner.GetNamespace(), c.owner.GetName())
 	previous, revision := c.render(use, v)
 	if revision != v.Revision {

@@ -158,7 +158,7 @@ func operationOf(o *v1alpha1.TalosOperation) Operation {
 func (c *Cluster) machineOf(s source, m *v1alpha1.TalosMachine, isOperated bool) Machine {
 	at := m.Status.AtProvider
 	v := Machine{
-		Name: m.GetName(), Role: string(m.Spec.ForProvider.Role), Address: m.Spec.ForProvider.Address, Approved: m.Spec.ForProvider.Approved,
+		Name: m.GetName(), Role: string(m.Spec.ForProvider.Role), Address: m.Address(), Approved: m.Spec.ForProvider.Approved,
 		Ready: m.GetCondition(xpv2.TypeReady).Status == corev1.ConditionTrue, Stage: at.Stage, Talos: at.TalosVersion, Node: at.NodeName,
 		Config: string(at.Config.State), Removal: removalOf(m), Removable: removableOf(m),
 		MaintenanceAddress: m.Spec.ForProvider.MaintenanceAddress, HardwareAddress: m.PinnedHardwareAddress(),

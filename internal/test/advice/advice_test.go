@@ -97,6 +97,8 @@ var all = [][]story{
 	confirmStories,
 	accidentStories,
 	serviceStories,
+	siteStories,
+	moveStories,
 }
 
 func TestMain(m *testing.M) {

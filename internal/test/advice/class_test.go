@@ -99,7 +99,7 @@ func withEndpoint(endpoint *v1alpha1.ClassEndpoint) func(*world) {
 			Namespace: namespace, Name: cluster, UID: "topology",
 			Spec: topologyv1.TalosTopologySpec{
 				Versions:      v1alpha1.ClusterVersions{Talos: talosVersion, Kubernetes: kubernetesVersion},
-				ControlPlanes: topologyv1.ControlPlanes{Count: 1, From: &topologyv1.ClassSource{Class: className}},
+				ControlPlanes: topologyv1.ControlPlanes{Count: 1, From: &topologyv1.Source{Class: className}},
 			},
 		}
 	}
@@ -251,7 +251,7 @@ var classStories = []story{
 	{
 		name: "PoolNamedLikeControlPlane",
 		begin: withClass(func(w *world, _ string) {
-			w.topology.Spec.ControlPlanes.From, w.classPool().Name = &topologyv1.ClassSource{Class: className}, "cp"
+			w.topology.Spec.ControlPlanes.From, w.classPool().Name = &topologyv1.Source{Class: className}, "cp"
 		}),
 		told: validityMessage, ends: hasRunningVMs,
 		ways: []follow{{words: "Rename the pool", do: editingPool(func(p *topologyv1.Pool) { p.Name = "more" })}},

@@ -59,7 +59,7 @@ func submitClassPool(name string, replicas int) func(*world, string) {
 	return func(w *world, _ string) {
 		spec := topologyv1.TalosTopologySpec{
 			Endpoint: "https://192.0.2.100:6443", Versions: v1alpha1.ClusterVersions{Talos: talosVersion, Kubernetes: kubernetesVersion},
-			ControlPlanes: topologyv1.ControlPlanes{Count: 1, From: &topologyv1.ClassSource{Class: className}},
+			ControlPlanes: topologyv1.ControlPlanes{Count: 1, From: &topologyv1.Source{Class: className}},
 			Pools:         []topologyv1.Pool{newClassPool(name, replicas)},
 		}
 		t := topologyv1.TalosTopology{Namespace: namespace, Name: cluster, Spec: spec}
@@ -72,7 +72,7 @@ func submitNetwork(podCIDR string) func(*world, string) {
 	return func(w *world, _ string) {
 		old := topologyv1.TalosTopology{Namespace: namespace, Name: cluster, Spec: topologyv1.TalosTopologySpec{
 			Endpoint: "https://192.0.2.100:6443", Versions: v1alpha1.ClusterVersions{Talos: talosVersion, Kubernetes: kubernetesVersion},
-			ControlPlanes: topologyv1.ControlPlanes{Count: 1, From: &topologyv1.ClassSource{Class: className}},
+			ControlPlanes: topologyv1.ControlPlanes{Count: 1, From: &topologyv1.Source{Class: className}},
 		}}
 		changed := old
 		if podCIDR != "" {

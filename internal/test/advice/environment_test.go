@@ -477,7 +477,7 @@ func (w *world) admit(op admissionv1.Operation, o, old client.Object) error {
 	} else if o != nil && w.manager != "" {
 		err = w.review("/approval-composed", req)
 	}
-	if err != nil {
+	if err != nil || gvk.Kind == v1alpha1.TalosInventoryKind { // It has no other webhook.
 		return err
 	}
 	return w.review("/validate-"+strings.ReplaceAll(gvk.Group, ".", "-")+"-"+gvk.Version+"-"+strings.ToLower(gvk.Kind), req)

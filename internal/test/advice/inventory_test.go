@@ -8,6 +8,7 @@ import (
 
 	topologyv1 "github.com/maesh/provider-ichor/apis/topology/v1alpha1"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/topology/roster"
 )
 
 // stock has an inventory with one more machine, which waits.
@@ -22,7 +23,7 @@ func (w *world) stock(inventory, name string, approved bool) {
 
 // stocked is what Crossplane finds where the function asks for an inventory.
 func (w *world) stocked(found map[string]*fnv1.Resources) {
-	for _, p := range w.topology.Spec.Pools {
+	for _, p := range roster.Pools(w.topology.Spec) {
 		if p.From == nil {
 			continue
 		}

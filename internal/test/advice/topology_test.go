@@ -150,11 +150,15 @@ func (w *world) apply(name string, s *structpb.Struct) {
 		want.Spec.ManagedResourceSpec = managed()
 		m := now.(*v1alpha1.TalosMachine)
 		m.SetManagedFields(nil)
-		if want.Spec.ForProvider.Approved {
+		if applied := saysApproved; want.Spec.ForProvider.Approved {
+			if want.Spec.ForProvider.Site != "" {
+				applied = saysApprovedAtSite
+			}
 			m.SetManagedFields([]metav1.ManagedFieldsEntry{{
-				Manager: asTopology, Operation: metav1.ManagedFieldsOperationApply, FieldsV1: metav1.NewFieldsV1(saysApproved),
+				Manager: asTopology, Operation: metav1.ManagedFieldsOperationApply, FieldsV1: metav1.NewFieldsV1(applied),
 			}})
 		}
+		want.Spec.ForProvider.Site = cmp.Or(want.Spec.ForProvider.Site, m.Spec.ForProvider.Site)
 		want.Spec.ForProvider.Approved = want.Spec.ForProvider.Approved || m.Spec.ForProvider.Approved // What others have set stays.
 		want.Spec.ForProvider.MaintenanceAddress = cmp.Or(want.Spec.ForProvider.MaintenanceAddress, m.Spec.ForProvider.MaintenanceAddress)
 		if there {
@@ -189,8 +193,9 @@ func (w *world) apply(name string, s *structpb.Struct) {
 
 // What the API server notes down of Crossplane when that applies a machine which its topology approves.
 const (
-	asTopology   = "apiextensions.crossplane.io/composed/topology"
-	saysApproved = `{"f:spec":{"f:forProvider":{"f:approved":{}}}}`
+	asTopology         = "apiextensions.crossplane.io/composed/topology"
+	saysApproved       = `{"f:spec":{"f:forProvider":{"f:approved":{}}}}`
+	saysApprovedAtSite = `{"f:spec":{"f:forProvider":{"f:approved":{},"f:site":{}}}}`
 )
 
 // carriesOut reports whether Crossplane may write what it composes for the topology. A refusal is an event of the topology.

@@ -253,7 +253,7 @@ var vmStories = []story{
 	{
 		name: "VMStillInEtcd",
 		begin: withVM(func(w *world, _ string) {
-			w.topology.Spec.ControlPlanes.From, w.topology.Spec.ControlPlanes.Count = &topologyv1.ClassSource{Class: className}, 3
+			w.topology.Spec.ControlPlanes.From, w.topology.Spec.ControlPlanes.Count = &topologyv1.Source{Class: className}, 3
 			w.await("the control planes have joined", ready(cluster+"-cp-2", cluster+"-cp-3"))
 			w.removals("cp-3")
 			w.await("the removal of cp-3 has started", isLeaving(cluster+"-cp-3"))

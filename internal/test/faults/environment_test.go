@@ -61,6 +61,7 @@ type world struct {
 	// managementEtcd is the endpoint that watch reads.
 	managementEtcd string
 	watch          *soak.Watch
+	kubeconfig     []byte
 	// talosVersion and kubernetesVersion are the first versions of the cluster, or empty for the defaults.
 	talosVersion, kubernetesVersion string
 	// complete includes the faults that are marked as long.
@@ -99,6 +100,8 @@ func newWorld(t *testing.T, changes ...func(*simulator.Options)) *world {
 	api := kit.Management(ctx, t, labkube.Options{Dir: t.TempDir()})
 	kit.InstallKinds(ctx, t, api)
 	w.managementEtcd = api.EtcdEndpoint()
+	w.kubeconfig, err = api.Kubeconfig()
+	must(t, err)
 	unlimited := api.RESTConfig()
 	unlimited.QPS = -1
 	w.Client = product.Client(t, unlimited)

@@ -1,15 +1,17 @@
-//go:build slow
+//go:build slow && linux
 
 package faults
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/netip"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -23,7 +25,10 @@ import (
 	"github.com/maesh/provider-ichor/internal/test/simulator"
 )
 
-const firstTalos, badTalos = "v1.13.9", "v1.13.10"
+const (
+	firstTalos, badTalos, correctedTalos = "v1.13.9", "v1.13.10", "v1.13.11"
+	soakTime                             = 3 * time.Second
+)
 
 // A staged is a cluster of one machine with the same name.
 type staged struct {
@@ -31,8 +36,10 @@ type staged struct {
 	after *staged
 }
 
-// TestPromotion commits a bad version to 20 clusters in three stages and two namespaces.
-func TestPromotion(t *testing.T) {
+// TestPromotion commits a bad version and its correction to 20 clusters in three stages and two namespaces.
+func TestPromotion(t *testing.T) { isolate(t, testPromotion) }
+
+func testPromotion(t *testing.T) {
 	w := newWorld(t, func(o *simulator.Options) { o.FakeClusters, o.Light, o.EtcdProcesses = true, true, false })
 	all := w.declareStages()
 	w.eachCluster(all, "all clusters are healthy", func(_ *staged, c *v1alpha1.TalosCluster) error { return isHealthy(c) })
@@ -50,10 +57,30 @@ func TestPromotion(t *testing.T) {
 		return probe.ContainsAll(message, "which is Waiting")
 	})
 	for _, call := range w.fleet.Log().Snapshot() {
-		if call.Mutating && call.Machine != all[0].key.Name && call.Method != "/machine.MachineService/MetaWrite" {
+		if isChange(call) && call.Machine != all[0].key.Name {
 			t.Errorf("%s has received %s", call.Machine, call.Method)
 		}
 	}
+
+	w.commitVersion(all, correctedTalos)
+	w.eachCluster(all, "the correction is rolled out", func(s *staged, c *v1alpha1.TalosCluster) error {
+		return errors.Join(differs(correctedTalos, w.box(s.key.Name).TalosVersion()), isHealthy(c))
+	})
+	first, last := map[string]time.Time{}, map[string]time.Time{}
+	for _, call := range w.fleet.Log().Snapshot() {
+		if isChange(call) {
+			first[call.Machine], last[call.Machine] = cmp.Or(first[call.Machine], call.Time), call.Time
+		}
+	}
+	for _, s := range all[1:] {
+		if gap := first[s.key.Name].Sub(last[s.after.key.Name]); gap < soakTime-time.Second { // The status has whole seconds.
+			t.Errorf("%s has started %s after %s", s.key.Name, gap, s.after.key.Name)
+		}
+	}
+}
+
+func isChange(call simulator.RPC) bool {
+	return call.Mutating && call.Method != "/machine.MachineService/MetaWrite"
 }
 
 func isHealthy(c *v1alpha1.TalosCluster) error {
@@ -103,7 +130,7 @@ func (w *world) adoptStaged(s *staged, shared *pki.Bundle, endpoint netip.Addr) 
 		Rollout:       v1alpha1.Rollout{AcceptDowntime: true},
 	}
 	if r := &c.Spec.ForProvider.Rollout; s.after != nil {
-		r.After = &v1alpha1.Predecessor{Namespace: s.after.key.Namespace, Cluster: s.after.key.Name}
+		r.After = &v1alpha1.Predecessor{Namespace: s.after.key.Namespace, Cluster: s.after.key.Name, Soak: soakTime.String()}
 		r.FollowerNamespaces = []string{"prod"}
 	}
 	m := &v1alpha1.TalosMachine{Namespace: s.key.Namespace, Name: s.key.Name}

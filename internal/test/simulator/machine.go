@@ -132,6 +132,14 @@ func (m *Machine) Hostname() string {
 	return ""
 }
 
+// Sysctl returns the value of a kernel parameter in the active configuration, or an empty string.
+func (m *Machine) Sysctl(name string) string {
+	if s := m.system(); s != nil && s.activeConfig() != nil {
+		return s.activeConfig().SysctlConfig()[name]
+	}
+	return ""
+}
+
 // TalosVersion is what runs now, or, while nothing does, what would boot.
 func (m *Machine) TalosVersion() string {
 	if s := m.system(); s != nil {

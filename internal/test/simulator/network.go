@@ -1,6 +1,7 @@
 package simulator
 
 import (
+	"maps"
 	"net/netip"
 	"path"
 	"slices"
@@ -14,7 +15,7 @@ import (
 // ApplyConfiguration out that cuts its own machine off.
 const linkDelay = 100 * time.Millisecond
 
-// linkAddresses are the addresses of the machine's only link under a configuration. DHCP always assigns the same address.
+// linkAddresses are the addresses of the machine's only link under a configuration. Only Fleet.Lease changes a lease.
 func (s *system) linkAddresses(cfg config.Config) []netip.Prefix {
 	own := netip.PrefixFrom(s.m.spec.DHCPAddress, 24)
 	if cfg == nil {
@@ -196,4 +197,20 @@ func (s *system) isCutOff() bool {
 func (m *Machine) Silent() bool {
 	s := m.system()
 	return m.faults.has(FaultAPIBlackhole) || (s != nil && s.isCutOff())
+}
+
+// Lease power-cycles machines without an etcd member, and gives them new addresses while all of them are off.
+func (f *Fleet) Lease(addresses map[*Machine]netip.Addr) {
+	for m := range addresses {
+		m.PowerOff()
+	}
+	f.mu.Lock()
+	maps.DeleteFunc(f.byIP, func(_ netip.Addr, m *Machine) bool { return addresses[m].IsValid() })
+	for m, address := range addresses {
+		m.spec.Address, m.spec.DHCPAddress, f.byIP[address] = address, address, m
+	}
+	f.mu.Unlock()
+	for m := range addresses {
+		m.PowerOn()
+	}
 }

@@ -42,6 +42,8 @@ func Parts() []Part {
 		{Name: "procedures", Packages: []string{"./internal/test/faults"}, Tests: []string{"TestProcedures"}, Paths: environment},
 		{Name: "installation", Packages: []string{"./internal/test/faults"}, Tests: []string{"TestInstallation"}, Paths: environment},
 		{Name: "promotion", Packages: []string{"./internal/test/faults"}, Tests: []string{"TestPromotion"}, Paths: environment},
+		{Name: "sites", Packages: []string{"./internal/test/faults"}, Tests: []string{"TestSites"}, Paths: environment},
+		{Name: "discovery", Packages: []string{"./internal/test/faults"}, Tests: []string{"TestDiscovery"}, Paths: environment},
 		{Name: "restore", Packages: []string{"./internal/test/faults"}, Tests: []string{"TestRestore"}, Paths: environment},
 		race("controllers", "./internal/webhook",
 			"./internal/controller/talosmachine", "./internal/controller/taloscluster", "./internal/controller/talosoperation",

@@ -32,7 +32,7 @@ func TestAddons(t *testing.T) {
 		"ClassIsUnusable": {class: absent, own: "app=d", existing: "cni=a app=c", isRunning: true, want: "cni=a app=d"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := topology.TalosTopologySpec{Addons: addons(tc.own), ControlPlanes: topology.ControlPlanes{From: &topology.ClassSource{}}}
+			s := topology.TalosTopologySpec{Addons: addons(tc.own), ControlPlanes: topology.ControlPlanes{From: &topology.Source{Class: "a"}}}
 			class, existing := &v1alpha1.TalosMachineClass{}, &v1alpha1.TalosCluster{}
 			if class.Spec.Addons, existing.Spec.ForProvider.Addons = addons(tc.class), addons(tc.existing); tc.isRunning {
 				existing.Status.AtProvider.Versions.Kubernetes = []string{"v1.35.4"} // An imported cluster has no BootstrappedBy.

@@ -20,7 +20,7 @@ type Group struct {
 	planner.Group
 
 	Settings topology.Settings
-	From     topology.ClassSource
+	From     topology.Source
 	Repair   *topology.Repair
 
 	// installer is the one that the machines of the group inherit. talos is the version in the spec, which may be empty.
@@ -40,14 +40,13 @@ func ClassGroups(s topology.TalosTopologySpec) []Group {
 		g.PinnedTalos = v1alpha1.NormalizeVersion(g.updates.Versions.Talos)
 		out = append(out, g)
 	}
-	if c := s.ControlPlanes; c.From != nil {
+	if c := s.ControlPlanes; c.Class() != "" {
 		add(Group{Settings: c.Settings, From: *c.From}, planner.ControlPlane, "", c.Count)
 	}
 	for _, p := range s.Pools {
 		if p.From != nil && p.From.Class != "" {
-			from := topology.ClassSource{Class: p.From.Class, Parameters: p.From.Parameters}
 			add(
-				Group{Settings: p.Settings, From: from, Repair: p.Repair, updates: p.WorkerUpdates},
+				Group{Settings: p.Settings, From: *p.From, Repair: p.Repair, updates: p.WorkerUpdates},
 				planner.Worker,
 				p.Name,
 				ptr.Deref(p.Replicas, 0),
@@ -153,7 +152,7 @@ func FromClass(g Group, m topology.Machine, class machineclass.Settings) Machine
 // to those of the class. class and existing may be nil.
 func Network(s topology.TalosTopologySpec, class *v1alpha1.TalosMachineClass, existing *v1alpha1.TalosCluster) *v1alpha1.ClusterNetwork {
 	switch {
-	case s.Network != nil || s.ControlPlanes.From == nil:
+	case s.Network != nil || s.ControlPlanes.Class() == "":
 	case existing != nil:
 		return existing.Spec.ForProvider.Network
 	case class != nil:
@@ -172,7 +171,7 @@ func Addons(s topology.TalosTopologySpec, class *v1alpha1.TalosMachineClass, exi
 		has, isRunning = existing.Spec.ForProvider.Addons, at.BootstrappedBy != "" || len(at.Versions.Kubernetes) > 0
 	}
 	switch {
-	case s.ControlPlanes.From == nil:
+	case s.ControlPlanes.Class() == "":
 	case class == nil: // The entries of the class must outlast its absence.
 		all = slices.Clone(has)
 	default:

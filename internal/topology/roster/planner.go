@@ -47,7 +47,7 @@ func New(name string, s topology.TalosTopologySpec, inventories map[string]*v1al
 	for _, g := range r.groups {
 		r.Spec.Groups = append(r.Spec.Groups, g.Group)
 	}
-	for _, p := range s.Pools {
+	for _, p := range Pools(s) {
 		if p.Replicas == nil {
 			continue
 		}
@@ -74,13 +74,15 @@ func entryOf(name, pool string, p v1alpha1.TalosMachineParameters) planner.Entry
 }
 
 func (r Roster) offers(p topology.Pool, inventory *v1alpha1.TalosInventory) []planner.Offer {
-	isFree := map[[2]string]bool{}
+	isFree, foundAt := map[[2]string]bool{}, map[string]string{}
 	for _, s := range inventory.Status.Machines {
 		isOwn := s.State == v1alpha1.InventoryReserved && s.LastCluster == inventory.GetNamespace()+"/"+r.Spec.Name
 		isFree[[2]string{s.Name, s.Address}] = (s.State == v1alpha1.InventoryFree || isOwn) && inventory.Spec.Site == r.site
+		foundAt[s.Name] = s.Address
 	}
 	all := make([]planner.Offer, 0, len(inventory.Spec.Machines))
 	for _, m := range inventory.Spec.Machines {
+		m.Address = cmp.Or(m.Address, foundAt[m.Name])
 		e := r.add(planner.FromInventory, FromInventory(p, m))
 		all = append(all, planner.Offer{
 			Entry: e, IsFree: isFree[[2]string{m.Name, m.Address}], NameErr: CheckMachineName(r.Spec.Name, e.Name),
@@ -149,6 +151,7 @@ func Observe(name string, o *v1alpha1.TalosMachine) planner.Machine {
 		Removable:     ConditionOf(o, v1alpha1.TypeRemovable),
 		Removal:       ConditionOf(o, v1alpha1.TypeRemoval),
 	}
+	m.At = address.Normalize(o.Address())
 	m.CanPrepare, m.Preparing = o.CanPrepareRemoval(), o.IsPreparingRemoval()
 	m.WasNamed = annotations[topology.AnnotationNamedInRemovals] != ""
 	m.Talos, m.LocalData = o.Status.AtProvider.TalosVersion, localDataOf(o)

@@ -65,6 +65,18 @@ func CheckMachineName(topologyName, name string) error {
 // UsesInventory reports whether a pool takes its machines from an inventory.
 func UsesInventory(p topology.Pool) bool { return p.From != nil && p.From.Class == "" }
 
+// Pools returns the pools of a topology. A control plane that uses an inventory is the first one, and has no name.
+func Pools(s topology.TalosTopologySpec) []topology.Pool {
+	c := s.ControlPlanes
+	if own := (topology.Pool{Settings: c.Settings, Replicas: &c.Count, From: c.From}); UsesInventory(own) {
+		return append([]topology.Pool{own}, s.Pools...)
+	}
+	return s.Pools
+}
+
+// InventoryPrefix returns the start of the names of the machines that one of the Pools takes from its inventory.
+func InventoryPrefix(p topology.Pool) string { return cmp.Or(p.Name, "cp") + "-" }
+
 // Cluster returns the parameters of the topology's TalosCluster.
 func Cluster(s topology.TalosTopologySpec) v1alpha1.TalosClusterParameters {
 	return v1alpha1.TalosClusterParameters{
@@ -109,12 +121,16 @@ func List(s topology.TalosTopologySpec) []Machine {
 	return out
 }
 
-// FromInventory returns the machine for an inventory entry in a pool. Its name combines the pool name and the entry name.
+// FromInventory returns the machine for an inventory entry in one of the Pools. Its name combines the pool name and the entry name.
 func FromInventory(p topology.Pool, m v1alpha1.InventoryMachine) Machine {
-	return Machine{Name: p.Name + "-" + m.Name, Role: v1alpha1.RoleWorker, Pool: p.Name, Parameters: workerParameters(p, topology.Machine{
+	all := workerParameters(p, topology.Machine{
 		Address: m.Address, Approved: m.Approved, UUID: m.UUID, MaintenanceFingerprint: m.MaintenanceFingerprint, Zone: m.Zone,
 		MaintenanceAddress: m.MaintenanceAddress, HardwareAddress: m.HardwareAddress,
-	})}
+	})
+	if p.Name == "" {
+		all.Role = v1alpha1.RoleControlPlane
+	}
+	return Machine{Name: InventoryPrefix(p) + m.Name, Role: all.Role, Pool: p.Name, Parameters: all}
 }
 
 func workerParameters(p topology.Pool, m topology.Machine) v1alpha1.TalosMachineParameters {

@@ -417,13 +417,21 @@ spec:
                     x-kubernetes-map-type: atomic
                   from:
                     description: |-
-                      From specifies a TalosMachineClass that creates VMs when fewer machines than count are listed. The machines are named cp-1, cp-2 and
-                      so on. If you reduce count, machines are removed one at a time: outdated and unready machines first, then those in the most crowded
-                      failure domain, then the most recently added.
+                      From supplies machines when fewer than count are listed. Those of a TalosInventory are named cp- and the name of their entry. The VMs
+                      of a TalosMachineClass are named cp-1, cp-2 and so on. If you reduce count, the most recently added machines are removed, one at a
+                      time. With a class, outdated and unready machines go first, and then those in the most crowded failure domain.
                     properties:
                       class:
-                        description: Class is the name of a TalosMachineClass. Required.
+                        description: Class is the name of a TalosMachineClass. Its
+                          machines are named after the pool, such as workers-1. Required
+                          unless inventory is set.
                         maxLength: 63
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
+                      inventory:
+                        description: Inventory is the name of a TalosInventory in
+                          the namespace of the cluster. Required unless class is set.
+                        maxLength: 253
                         pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                         type: string
                       parameters:
@@ -438,9 +446,27 @@ spec:
                         maxProperties: 32
                         nullable: true
                         type: object
-                    required:
-                    - class
+                      selector:
+                        description: 'Selector restricts which inventory machines
+                          are used. Default: any machine.'
+                        properties:
+                          matchLabels:
+                            additionalProperties:
+                              type: string
+                            description: MatchLabels are the labels that a machine
+                              must have in the inventory. All labels must match.
+                            maxProperties: 32
+                            type: object
+                        type: object
+                        x-kubernetes-map-type: atomic
                     type: object
+                    x-kubernetes-validations:
+                    - message: from must set exactly one of inventory, the name of
+                        a TalosInventory, and class, the name of a TalosMachineClass
+                      rule: has(self.inventory) != has(self.class)
+                    - message: from.selector requires from.inventory, and from.parameters
+                        requires from.class
+                      rule: 'has(self.class) ? !has(self.selector) : !has(self.parameters)'
                   install:
                     description: |-
                       Install selects the disk that the Talos installer overwrites. Required on each machine or on its pool or controlPlanes. The value on a
@@ -1345,8 +1371,11 @@ spec:
                   rule: has(self.install) || !has(self.machines) || self.machines.all(m,
                     has(m.install))
                 - message: 'controlPlanes needs machines: list them in machines, or
-                    set from.class to the name of a TalosMachineClass'
+                    set from.inventory or from.class'
                   rule: has(self.machines) || has(self.from)
+                - message: install must be set in spec.controlPlanes for machines
+                    from an inventory
+                  rule: has(self.install) || !has(self.from) || has(self.from.class)
               credentials:
                 description: |-
                   Credentials lists additional client credentials with limited rights. The provider publishes each entry in its own Secret and renews
@@ -1414,7 +1443,7 @@ spec:
               endpoint:
                 description: |-
                   Endpoint is the HTTPS URL, with a port, at which nodes and users reach the Kubernetes API, such as https://192.0.2.10:6443. Use a
-                  virtual IP, a load balancer or the address of the only control plane node. Required unless controlPlanes.from is set.
+                  virtual IP, a load balancer or the address of the only control plane node. Required unless controlPlanes.from.class is set.
                   Default: the endpoint of that class. If the class has none, the VMs are created and the cluster waits for this field.
                 maxLength: 512
                 type: string
@@ -1773,7 +1802,7 @@ spec:
                           type: object
                         selector:
                           description: 'Selector restricts which inventory machines
-                            the pool uses. Default: any machine.'
+                            are used. Default: any machine.'
                           properties:
                             matchLabels:
                               additionalProperties:
@@ -2562,13 +2591,6 @@ spec:
                   - message: 'a pool needs machines: list them in machines, or set
                       from.inventory or from.class'
                     rule: has(self.from) || has(self.machines)
-                  - message: from of a pool must set exactly one of inventory, the
-                      name of a TalosInventory, and class, the name of a TalosMachineClass
-                    rule: '!has(self.from) || has(self.from.inventory) != has(self.from.class)'
-                  - message: from.selector requires from.inventory, and from.parameters
-                      requires from.class
-                    rule: '!has(self.from) || (has(self.from.class) ? !has(self.from.selector)
-                      : !has(self.from.parameters))'
                   - message: repair requires from.class, because it replaces a dead
                       worker with a new VM
                     rule: '!has(self.repair) || (has(self.from) && has(self.from.class))'
@@ -2983,10 +3005,12 @@ spec:
                 oldSelf.network)'
             - message: 'endpoint must be set: the https URL of the Kubernetes API
                 of the cluster, such as https://192.0.2.10:6443'
-              rule: has(self.endpoint) || (has(self.controlPlanes) && has(self.controlPlanes.from))
+              rule: has(self.endpoint) || (has(self.controlPlanes) && has(self.controlPlanes.from)
+                && has(self.controlPlanes.from.class))
             - message: versions.talos and versions.kubernetes must be set, such as
                 v1.13.9 and v1.35.4
-              rule: has(self.versions) || (has(self.controlPlanes) && has(self.controlPlanes.from))
+              rule: has(self.versions) || (has(self.controlPlanes) && has(self.controlPlanes.from)
+                && has(self.controlPlanes.from.class))
             - message: 'controlPlanes must be set: a count, and a list of machines
                 or a class'
               rule: has(self.controlPlanes)

@@ -46,11 +46,14 @@ func MarkUnreachable(mg *v1alpha1.TalosMachine, node facts.Node, err error) {
 
 // silenceAdvice returns the next step for a machine that does not respond, as a message suffix.
 func silenceAdvice(mg *v1alpha1.TalosMachine, node facts.Node) string {
-	at, _ := address.Parse(mg.Spec.ForProvider.Address) // Admission has validated it.
+	at, _ := address.Parse(mg.Address()) // Admission has validated it.
 	isNotIP := func(a string) bool { return net.ParseIP(a) == nil }
 	others := slices.DeleteFunc(slices.Clone(node.Addresses), isNotIP)
-	switch {
-	case node.Ready && len(others) > 0 && !isNotIP(at.Host()) && !slices.Contains(others, at.Host()):
+	switch hasMoved := node.Ready && len(others) > 0 && !isNotIP(at.Host()) && !slices.Contains(others, at.Host()); {
+	case hasMoved && mg.Spec.ForProvider.Role == v1alpha1.RoleControlPlane:
+		return fmt.Sprintf(". Node %s is Ready at %s. The provider does not follow a control plane, because its etcd peer address changes too. "+
+			"Give the machine its old address back, or correct spec.forProvider.address", node.Name, strings.Join(others, ", "))
+	case hasMoved:
 		return fmt.Sprintf(". Node %s is Ready at %s. If the address has changed, correct spec.forProvider.address", node.Name,
 			strings.Join(others, ", "))
 	case mg.Status.AtProvider.UUID == "":

@@ -159,7 +159,7 @@ func WatcherOf(mg *v1alpha1.TalosMachine, c Client, s Cache) Watcher {
 func (w *Machines) Ensure(mg *v1alpha1.TalosMachine, seen talos.StateDigest, watch Watcher) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	id, address := mg.GetUID(), mg.Spec.ForProvider.Address
+	id, address := mg.GetUID(), mg.Address()
 	if is := w.watches[id]; is != nil && is.address == address {
 		return
 	}

@@ -23,8 +23,8 @@ import (
 	labkube "github.com/maesh/provider-ichor/internal/test/lab/kubernetes"
 )
 
-// A Fake stands in for the Kubernetes of a cluster in benchmarks with hundreds of clusters. It serves Nodes and role bindings over TLS
-// from memory, and has no other objects. While the cluster has no API server, requests hang.
+// A Fake stands in for the Kubernetes of a cluster in benchmarks with hundreds of clusters. It serves Nodes, mirror pods and role
+// bindings over TLS from memory, and has no other objects. While the cluster has no API server, requests hang.
 type Fake struct {
 	server *http.Server
 	onNode func(address string)
@@ -110,10 +110,9 @@ func (f *Fake) SetNode(n Node) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	last, runs := f.kubelets[n.key()]
-	if runs && last.BootID == n.BootID && last.Leaving == n.Leaving {
+	if f.kubelets[n.key()] = n; runs && last.BootID == n.BootID && last.Leaving == n.Leaving {
 		return
 	}
-	f.kubelets[n.key()] = n
 	object := cmp.Or(f.find(n.Name).DeepCopy(), &corev1.Node{})
 	object.UID = cmp.Or(object.UID, uuid.NewUUID())
 	n.shape(object, time.Now())

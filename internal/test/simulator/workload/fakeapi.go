@@ -35,10 +35,12 @@ func (f *Fake) handler() http.Handler {
 	mux.HandleFunc("GET /api/v1/nodes", f.listOrWatch)
 	mux.HandleFunc("/api/v1/nodes/{name}", f.serveNode)
 	mux.HandleFunc("GET /api/v1/pods", serveJSON(&corev1.PodList{}))
+	mux.HandleFunc("GET /api/v1/namespaces/kube-system/pods", f.listMirrorPods)
 	mux.HandleFunc("GET /apis/storage.k8s.io/v1/volumeattachments", serveJSON(&storagev1.VolumeAttachmentList{}))
 	mux.HandleFunc("GET /api/v1/persistentvolumes", serveJSON(&corev1.PersistentVolumeList{}))
 	mux.HandleFunc("GET /apis/apps/v1/daemonsets", serveJSON(&appsv1.DaemonSetList{}))
 	mux.HandleFunc("GET /readyz", func(http.ResponseWriter, *http.Request) {})
+	serveManifests(mux)
 	const rbac = "/apis/rbac.authorization.k8s.io/v1/"
 	mux.HandleFunc("POST "+rbac+"clusterroles", serveJSON(&rbacv1.ClusterRole{}))
 	mux.HandleFunc("GET "+rbac+"clusterrolebindings", f.listBindings)

@@ -1,0 +1,113 @@
+package talosmachine
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/maesh/provider-ichor/apis/phase"
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
+	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/machinepolicy"
+	"github.com/maesh/provider-ichor/internal/identify"
+	"github.com/maesh/provider-ichor/internal/survey"
+	"github.com/maesh/provider-ichor/internal/talos/address"
+)
+
+const eventMoved event.Reason = "Moved"
+
+// maxCandidates limits the addresses that one reconcile tries, because each may take a dial timeout.
+const maxCandidates = 3
+
+// followMove looks for a machine that was not reachable, and saves the address at which it is found. A try that has changed the address
+// must be reverted instead.
+func (e *external) followMove(ctx context.Context, mg *v1alpha1.TalosMachine) error {
+	record, _ := mg.ChangeRecord() // The observation reports an unreadable record.
+	if e.clients == nil || !mg.Spec.ForProvider.Approved || record.Phase() == phase.Tried ||
+		mg.GetCondition(v1alpha1.TypeReachable).Status != corev1.ConditionFalse {
+		return nil
+	}
+	discovered, err := e.discoveredAddress(ctx, mg)
+	if err != nil {
+		return err
+	}
+	for _, at := range e.candidates(ctx, mg, discovered) {
+		moved := mg.DeepCopy()
+		if moved.Status.AtProvider.Moved = nil; at != mg.Spec.ForProvider.Address {
+			moved.Status.AtProvider.Moved = &v1alpha1.MachineMove{From: mg.Spec.ForProvider.Address, To: at}
+		}
+		policies, subject, err := survey.PolicyInputs(ctx, e.reader, moved)
+		if err != nil {
+			return err
+		}
+		// A machine with several addresses may just have returned from a reboot.
+		if machinepolicy.Check(policies, subject) == nil && e.isFound(ctx, moved, at == discovered) && !e.isFound(ctx, mg, true) {
+			return e.saveMove(ctx, mg, moved)
+		}
+	}
+	return nil
+}
+
+func (e *external) isFound(ctx context.Context, mg *v1alpha1.TalosMachine, isApprovedAnywhere bool) bool {
+	o, err := e.clients.Look(ctx, mg)
+	return err == nil && identify.Pins(mg).Follows(o.Sighting(), survey.SpecFacts(mg).Role, isApprovedAnywhere)
+}
+
+// saveMove writes the status at once, because each survey reads the address from the API server.
+func (e *external) saveMove(ctx context.Context, mg, moved *v1alpha1.TalosMachine) error {
+	if err := e.kube.Status().Update(ctx, moved); err != nil {
+		return fmt.Errorf("cannot save the new address of the machine: %w", err)
+	}
+	e.marker.record.Event(mg, event.Normal(eventMoved, fmt.Sprintf("The machine has moved from %s to %s", mg.Address(), moved.Address())))
+	moved.DeepCopyInto(mg)
+	e.cache.Invalidate(mg.ClusterKey())
+	return nil
+}
+
+// candidates returns the other addresses that a machine may have. A hostname follows its machine without the provider.
+func (e *external) candidates(ctx context.Context, mg *v1alpha1.TalosMachine, discovered string) []string {
+	current, _ := address.Parse(mg.Address()) // Admission has validated it.
+	if !current.IP().IsValid() {
+		return nil
+	}
+	all := []string{discovered, mg.Spec.ForProvider.Address}
+	f, _ := e.cache.Cluster(ctx, mg.ClusterKey(), 0) // Without facts, the Node is unknown.
+	if m, ok := f.Machine(idOf(mg)); ok && m.Role == facts.Worker {
+		e.cache.RefreshNode(mg.ClusterKey(), &m, mg)
+		node, _ := m.Node.Get()
+		for _, a := range node.Addresses {
+			if at, err := address.Parse(net.JoinHostPort(a, strconv.Itoa(int(current.Port())))); err == nil && at.IP().IsValid() {
+				all = append(all, at.String())
+			}
+		}
+	}
+	all = slices.Compact(slices.DeleteFunc(all, func(at string) bool { return at == "" || address.Normalize(at) == current.String() }))
+	return all[:min(len(all), maxCandidates)]
+}
+
+// discoveredAddress returns where an inventory has found the machine, if an entry approves its pins without an address.
+func (e *external) discoveredAddress(ctx context.Context, mg *v1alpha1.TalosMachine) (string, error) {
+	p, l := mg.Spec.ForProvider, &v1alpha1.TalosInventoryList{}
+	if p.UUID+p.HardwareAddress == "" {
+		return "", nil
+	}
+	if err := e.kube.List(ctx, l, client.InNamespace(mg.GetNamespace()), client.UnsafeDisableDeepCopy); err != nil {
+		return "", fmt.Errorf("cannot list TalosInventories: %w", err)
+	}
+	for i := range l.Items {
+		inventory := &l.Items[i]
+		entry, isListed := facts.Find(inventory.Spec.Machines, func(m v1alpha1.InventoryMachine) bool {
+			return m.Approved && m.Address == "" && m.UUID == p.UUID && m.HardwareAddress == p.HardwareAddress
+		})
+		if found, ok := facts.Find(inventory.Status.Scan.Machines, entry.Identifies); isListed && ok && inventory.Spec.Site == p.Site {
+			return found.Address, nil
+		}
+	}
+	return "", nil
+}
