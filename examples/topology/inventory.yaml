@@ -35,6 +35,7 @@ metadata:
   name: rack-1
   namespace: default
 spec:
+  # To discover further machines, add ranges, such as [192.0.2.0/24], and run `ichorctl approve`.
   machines:
     - name: m-1
       address: 192.0.2.51
