@@ -75,7 +75,10 @@ func (r refusals) funcs() interceptor.Funcs {
 			if err := r.of("patch", o); err != nil {
 				return err
 			}
-			return k.Patch(ctx, o, p, opts...)
+			if err := k.Patch(ctx, o, p, opts...); err != nil {
+				return err
+			}
+			return startPromotion(ctx, k, o)
 		},
 		Delete: func(ctx context.Context, k client.WithWatch, o client.Object, opts ...client.DeleteOption) error {
 			if err := r.of("delete", o); err != nil {
@@ -287,4 +290,16 @@ func TestCompletion(t *testing.T) {
 			t.Errorf("%s offers %q, and not %q", command, offered, want)
 		}
 	}
+}
+
+// startPromotion updates the status as the provider does after a request. The change named outdated has been replaced by another one.
+func startPromotion(ctx context.Context, k client.Client, o client.Object) error {
+	c, ok := o.DeepCopyObject().(*v1alpha1.TalosCluster)
+	if !ok || c.GetAnnotations()[v1alpha1.AnnotationPromote] == "" {
+		return nil
+	}
+	if c.Status.AtProvider.Promotion = (v1alpha1.PromotionObservation{}); c.GetAnnotations()[v1alpha1.AnnotationPromote] == "outdated" {
+		c.Status.AtProvider.Promotion = v1alpha1.PromotionObservation{Pending: "current", Change: "Talos v1.14.2"}
+	}
+	return k.Status().Update(ctx, c)
 }

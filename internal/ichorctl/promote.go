@@ -3,12 +3,18 @@ package ichorctl
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 )
+
+// The command checks at promoteInterval whether the provider has started the change.
+const promoteInterval, promotePatience = 200 * time.Millisecond, time.Minute
 
 func (c *Call) newPromoteCommand() *cobra.Command {
 	selector := ""
@@ -38,8 +44,20 @@ func (c *Call) promote(ctx context.Context, o *v1alpha1.TalosCluster) error {
 		meta.AddAnnotations(o, map[string]string{v1alpha1.AnnotationPromote: waiting.Pending})
 		return nil
 	})
-	if err == nil {
-		fmt.Fprintf(c.Out, "%s gets this change without a wait: %s\n", c.clusterName(o), waiting.Change)
+	if err != nil {
+		return err
 	}
-	return err
+	err = wait.PollUntilContextTimeout(ctx, promoteInterval, promotePatience, true, func(ctx context.Context) (bool, error) {
+		err := c.kube.Get(ctx, client.ObjectKeyFromObject(o), o)
+		return o.Status.AtProvider.Promotion.Pending != waiting.Pending, err
+	})
+	switch now := o.Status.AtProvider.Promotion; {
+	case err != nil:
+		return fmt.Errorf("the provider has not confirmed the request for %s, which stays in effect: %w. Check: %s status",
+			c.clusterName(o), err, c.Name)
+	case now.Pending != "":
+		return fmt.Errorf("another change of %s waits now: %s. To skip its wait, run the command again", c.clusterName(o), now.Change)
+	}
+	fmt.Fprintf(c.Out, "%s gets this change without a wait: %s\n", c.clusterName(o), waiting.Change)
+	return nil
 }

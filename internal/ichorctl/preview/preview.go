@@ -136,7 +136,15 @@ func (f *Files) Compare(ctx context.Context, key types.NamespacedName, before Cl
 	d.describeDowntime(before.Cluster, after.Cluster)
 	d.Fields = append(changedClusterFields(before.Cluster, after.Cluster), f.changedEndpointResources(key, before, after)...)
 	d.Changes, err = compareMachines(ctx, before, after, report)
+	d.describeOrder(after.Cluster)
 	return d, err
+}
+
+// describeOrder reports that the changes of a running cluster may wait for its predecessor.
+func (d *Diff) describeOrder(c *v1alpha1.TalosCluster) {
+	if c != nil && c.Spec.ForProvider.Rollout.After != nil && !d.IsNew && len(d.Changes) > 0 {
+		d.Notes = append(d.Notes, "Newer versions and shared patches wait until the cluster "+c.Spec.ForProvider.Rollout.After.Cluster+" has run them.")
+	}
 }
 
 // describeDowntime reports an upgrade that would wait for a consent.
@@ -171,11 +179,11 @@ func removalWarnings(before, after ClusterObjects) []string {
 	}
 	return roster.RemovalWarnings(is.GetName(), was.Spec.Removals, is.Spec.Removals, func(name string) bool {
 		mayHave := func(p topology.Pool) bool {
-			return p.From != nil && strings.HasPrefix(name, is.GetName()+"-"+p.Name+"-")
+			return p.From != nil && strings.HasPrefix(name, is.GetName()+"-"+roster.InventoryPrefix(p))
 		}
 		_, isVM := before.existingVMs(is.GetName())[name]
 		isListed := slices.ContainsFunc(roster.List(is.Spec), func(m roster.Machine) bool { return is.GetName()+"-"+m.Name == name })
-		return before.Machines[name] != nil || isVM || isListed || (before.isFromFiles && slices.ContainsFunc(was.Spec.Pools, mayHave))
+		return before.Machines[name] != nil || isVM || isListed || (before.isFromFiles && slices.ContainsFunc(roster.Pools(was.Spec), mayHave))
 	})
 }
 
