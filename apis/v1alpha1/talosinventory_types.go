@@ -189,7 +189,7 @@ type DiscoveredMachine struct {
 	// UUID is the SMBIOS UUID that the machine reports.
 	// +optional
 	UUID string `json:"uuid,omitempty"`
-	// HardwareAddresses lists the permanent MAC addresses that the machine reports.
+	// HardwareAddresses lists the permanent MAC addresses that the machine reports. The first is that of the interface with the address.
 	// +optional
 	// +listType=atomic
 	HardwareAddresses []string `json:"hardwareAddresses,omitempty"`
@@ -217,6 +217,11 @@ type InventoryScan struct {
 func (m InventoryMachine) Identifies(d DiscoveredMachine) bool {
 	return m.UUID+m.HardwareAddress != "" && (m.UUID == "" || strings.EqualFold(m.UUID, d.UUID)) &&
 		(m.HardwareAddress == "" || slices.Contains(d.HardwareAddresses, strings.ToLower(m.HardwareAddress)))
+}
+
+// Find returns the machines that an entry identifies.
+func (s InventoryScan) Find(m InventoryMachine) []DiscoveredMachine {
+	return slices.DeleteFunc(slices.Clone(s.Machines), func(d DiscoveredMachine) bool { return !m.Identifies(d) })
 }
 
 // A TalosInventoryStatus represents the observed state of a TalosInventory.

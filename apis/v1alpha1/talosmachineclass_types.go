@@ -26,6 +26,10 @@ type TalosMachineClassSpec struct {
 	// +kubebuilder:validation:items:Pattern=`^([*]|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$`
 	Namespaces []string `json:"namespaces"`
 
+	// Site is the site in which the VMs get their addresses. Only topologies of that site may use the class. Default: none.
+	// +optional
+	Site SiteName `json:"site,omitempty"`
+
 	// MaxMachines is the maximum number of VMs of this class in each namespace. It includes VMs that are being created or deleted, and a
 	// rolling replacement needs room for one more VM. Lowering it removes no machine. Required.
 	// +kubebuilder:validation:Minimum=0

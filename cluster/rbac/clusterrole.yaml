@@ -18,7 +18,7 @@ rules:
     verbs: [list, watch]
   - apiGroups: [ichor.maesh.dev]
     resources: [talosinventories/status]
-    verbs: [update]
+    verbs: [update, patch]
   # The webhook validates a topology against its classes.
   - apiGroups: [ichor.maesh.dev]
     resources: [talosmachineclasses]

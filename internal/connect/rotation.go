@@ -107,7 +107,8 @@ func (a *Access) apiServerAddress(ctx context.Context, machine string) (string, 
 	at := net.JoinHostPort(address.Host(machine), pods[i].Port)
 	switch a.Ready(ctx, at) {
 	case Unreachable, Refused: // A firewall. The rollout has verified that an open port is still open.
-		return "", nil
+		_, err = a.Machine(machine).System(ctx) // An outage is no firewall.
+		return "", err
 	case Unresponsive, NotReady:
 		return "", errors.New("its API server is not ready")
 	case Ready:

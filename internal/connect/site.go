@@ -57,7 +57,7 @@ func FindSite(l *v1alpha1.ClusterProviderConfigList, namespace string, name v1al
 	case len(definers) > 1:
 		return site, fmt.Errorf("the ClusterProviderConfigs %s each define site %q. Have an administrator keep only one definition",
 			strings.Join(definers, " and "), name)
-	case !slices.Contains(site.Namespaces, namespace) && !slices.Contains(site.Namespaces, "*"):
+	case !slices.Contains(site.Namespaces, namespace) && !slices.Contains(site.Namespaces, v1alpha1.AllNamespaces):
 		return site, fmt.Errorf("no ClusterProviderConfig defines site %q for namespace %q. Correct the name, or have an administrator add "+
 			"it to spec.sites", name, namespace)
 	}

@@ -50,8 +50,8 @@ func (c *Call) newCredentialCommand(key credential) *cobra.Command {
 			} else {
 				data, err = c.getCredential(cmd.Context(), of, key, entry)
 			}
-			if err == nil && key == kubeconfig {
-				data, err = c.withProxy(data)
+			if err == nil {
+				data, err = c.withProxy(key, data)
 			}
 			if err != nil {
 				return err

@@ -179,7 +179,7 @@ func (c *Call) confirmLocal(ctx context.Context, l *localCluster, plan []string)
 }
 
 func (c *Call) writeKubeconfig(l *localCluster, data []byte) error {
-	data, err := c.withProxy(data)
+	data, err := c.withProxy(kubeconfig, data)
 	if err != nil {
 		return err
 	}

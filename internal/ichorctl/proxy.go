@@ -8,6 +8,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/maesh/provider-ichor/internal/route"
+	"github.com/maesh/provider-ichor/internal/talos"
 )
 
 // proxyVariable keeps the password of a proxy out of the process list.
@@ -24,12 +25,15 @@ func (c *Call) setRoute(flag string) (err error) {
 	return nil
 }
 
-// withProxy returns a kubeconfig that uses the proxy of this call.
-func (c *Call) withProxy(kubeconfig []byte) ([]byte, error) {
-	if c.via.IsDirect() {
-		return kubeconfig, nil
+// withProxy returns a credential that uses the proxy of this call.
+func (c *Call) withProxy(key credential, data []byte) ([]byte, error) {
+	switch {
+	case c.via.IsDirect():
+		return data, nil
+	case key == talosconfig:
+		return talos.TalosconfigVia(data, c.via.URL().String())
 	}
-	config, err := clientcmd.Load(kubeconfig)
+	config, err := clientcmd.Load(data)
 	if err != nil {
 		return nil, err
 	}

@@ -40,10 +40,10 @@ func (r Route) connectHTTP(conn net.Conn, address string, deadline time.Time) (n
 		return nil, &ProxyError{r, errors.New("it has sent no HTTP response")}
 	}
 	status := fmt.Errorf("status %d %s", response.StatusCode, http.StatusText(response.StatusCode))
-	switch response.StatusCode / 100 {
-	case 2:
+	switch code := response.StatusCode; {
+	case code/100 == 2:
 		return conn, nil
-	case 5:
+	case code/100 == 5, code == http.StatusForbidden: // A rule for this target has the effect of a firewall.
 		return nil, fmt.Errorf("the proxy cannot reach %s: %w", address, status)
 	}
 	return nil, &ProxyError{r, status}

@@ -66,8 +66,8 @@ type ProxyError struct {
 
 func (e *ProxyError) Error() string { return fmt.Sprintf("%s%s: %v", FailurePrefix, e.route, e.cause) }
 
-// Dial connects to an address. A proxy that does not respond within patience has failed. A refusal by the target is
-// syscall.ECONNREFUSED, if the proxy reports it.
+// Dial connects to an address. A proxy that does not connect or greet within patience has failed. A refusal by the target
+// is syscall.ECONNREFUSED, if the proxy reports it.
 //
 // TCP keepalives detect a dead peer; they are sent after 10 s of inactivity and then every 5 s.
 func (r Route) Dial(ctx context.Context, address string, patience time.Duration) (net.Conn, error) {

@@ -32,8 +32,6 @@ func (r Route) connectSOCKS(conn net.Conn, address string, deadline time.Time) (
 	switch reply, isReply := strings.CutPrefix(err.Error(), "unknown error "); {
 	case reply == "connection refused":
 		err = syscall.ECONNREFUSED
-	case reply == "connection not allowed by ruleset":
-		return nil, &ProxyError{r, fmt.Errorf("it does not allow connections to %s", address)}
 	case isReply:
 		err = errors.New(reply)
 	case !greeting.hasResponded || !errors.Is(err, io.EOF): // Some proxies report an unreachable target by closing the connection.

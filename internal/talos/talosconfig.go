@@ -46,3 +46,16 @@ func ParseTalosconfig(data []byte) (Credentials, error) {
 	}
 	return c, nil
 }
+
+// TalosconfigVia returns a talosconfig whose current context uses a proxy.
+func TalosconfigVia(data []byte, proxyURL string) ([]byte, error) {
+	var cfg struct {
+		Context  string                    `yaml:"context"`
+		Contexts map[string]map[string]any `yaml:"contexts"`
+	}
+	if err := yaml.Unmarshal(data, &cfg); err != nil || cfg.Contexts[cfg.Context] == nil {
+		return nil, errors.New("cannot parse the talosconfig: invalid YAML or unexpected structure")
+	}
+	cfg.Contexts[cfg.Context]["proxy-url"] = proxyURL
+	return yaml.Marshal(cfg)
+}

@@ -13,8 +13,8 @@ import (
 // A dialer opens the transport of a connection.
 type dialer func(ctx context.Context, endpoint string) (net.Conn, error)
 
-// dialer ignores proxy environment variables, because such a proxy usually cannot reach machines on a private network. A silent proxy
-// fails before the dial timeout ends, so that it is not mistaken for a silent machine.
+// dialer ignores proxy environment variables, because such a proxy usually cannot reach machines on a private network. The wait for
+// a proxy ends before the dial timeout, so that it is not mistaken for a silent machine.
 //
 // HTTP/2 pings are not used to detect dead peers: the Talos API closes the connection after more than two pings in five minutes, which
 // would interrupt long calls such as leaving etcd.

@@ -132,6 +132,7 @@ func TestApprovalRequiresPermission(t *testing.T) {
 		{name: "MaintenanceAddress", of: approved, patch: `{"spec":{"forProvider":{"maintenanceAddress":"192.0.2.95"}}}`, refused: true},
 		{name: "HardwareAddress", of: approved, patch: `{"spec":{"forProvider":{"hardwareAddress":"00:00:5e:00:53:01"}}}`, refused: true},
 		{name: "MaintenanceAddressOfUnapproved", of: waiting, patch: `{"spec":{"forProvider":{"maintenanceAddress":"192.0.2.95"}}}`},
+		{name: "Site", of: approved, patch: `{"spec":{"forProvider":{"site":"other"}}}`, refused: true},
 		{name: "Label", of: approved, patch: `{"metadata":{"labels":{"a":"b"}}}`},
 		{name: "NodeLabel", of: approved, patch: `{"spec":{"forProvider":{"node":{"labels":{"a":"b"}}}}}`},
 	}
@@ -165,6 +166,23 @@ func TestApprovalRequiresPermission(t *testing.T) {
 			t.Errorf("the status leads to another address: %s", admin.Spec.ForProvider.Address)
 		}
 	})
+}
+
+func TestOnlyApproversSelectWhatIsScanned(t *testing.T) {
+	ns := newNamespace(t)
+	can, cannot := as(t, approver, ns), as(t, tenant, ns)
+	o := &v1alpha1.TalosInventory{Namespace: ns, Name: "rack", Spec: v1alpha1.TalosInventorySpec{Ranges: []string{"192.0.2.0/25"}}}
+	expectRefusal(t, cannot.Create(t.Context(), o.DeepCopy()), "MayNotApprove", "spec.ranges")
+	expectAdmitted(t, can.Create(t.Context(), o))
+	patch := func(c client.Client, spec string) error {
+		return c.Patch(t.Context(), o.DeepCopy(), merge(`{"spec":%s}`, spec), client.DryRunAll)
+	}
+	expectRefusal(t, patch(cannot, `{"ranges":["192.0.2.0/24"]}`), "MayNotApprove", "spec.ranges")
+	expectRefusal(t, patch(cannot, `{"site":"other"}`), "MayNotApprove", "spec.site")
+	expectAdmitted(t, patch(cannot, `{"ranges":null}`))
+	expectAdmitted(t, patch(can, `{"ranges":["192.0.2.0/23","2001:db8::/119"]}`))
+	expectRefusal(t, patch(can, `{"ranges":["2001:db8::/64"]}`), "at most 1,024 addresses")
+	expectRefusal(t, patch(can, `{"ranges":["192.0.2.1-192.0.2.9"]}`), "must be a CIDR")
 }
 
 // TestResolvedReferenceNeedsNoApproval: the provider writes the cluster that a selector found, and may not approve.
@@ -224,6 +242,7 @@ func TestApprovalInTopologies(t *testing.T) {
 				append(refused, "Omit approved")...)
 			o := newTopology(t, kind, ns, "mine", listed("cp-1", "192.0.2.11", false))
 			expectAdmitted(t, cannot.Create(t.Context(), o))
+			expectRefusal(t, cannot.Patch(t.Context(), o.DeepCopy(), merge(`{"spec":{"site":"other"}}`)), "MayNotApprove", "spec.site")
 			machines := func(m ...map[string]any) client.Patch {
 				raw, err := json.Marshal(m)
 				if err != nil {

@@ -48,10 +48,10 @@ func (v *machineValidator) ValidateCreate(ctx context.Context, m *v1alpha1.Talos
 // checked like a deletion.
 func (v *machineValidator) ValidateUpdate(ctx context.Context, before, m *v1alpha1.TalosMachine) (admission.Warnings, error) {
 	a, b := before.Spec.ForProvider, m.Spec.ForProvider
-	if a.Address != b.Address || a.MaintenanceAddress != b.MaintenanceAddress || a.UUID != b.UUID || a.HardwareAddress != b.HardwareAddress ||
-		a.Approved != b.Approved {
+	hasMoved := a.Site != b.Site || a.Address != b.Address || a.MaintenanceAddress != b.MaintenanceAddress
+	if hasMoved || a.UUID != b.UUID || a.HardwareAddress != b.HardwareAddress || a.Approved != b.Approved {
 		corrected := m
-		if a.Address != b.Address || a.MaintenanceAddress != b.MaintenanceAddress {
+		if hasMoved {
 			// The UUID in the status was observed at the old address, which may belong to a different machine.
 			corrected = m.DeepCopy()
 			corrected.Status.AtProvider.UUID = ""

@@ -394,7 +394,8 @@ spec:
                           x-kubernetes-list-type: atomic
                         hardwareAddresses:
                           description: HardwareAddresses lists the permanent MAC addresses
-                            that the machine reports.
+                            that the machine reports. The first is that of the interface
+                            with the address.
                           items:
                             type: string
                           type: array

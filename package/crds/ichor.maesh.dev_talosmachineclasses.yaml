@@ -482,6 +482,12 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              site:
+                description: 'Site is the site in which the VMs get their addresses.
+                  Only topologies of that site may use the class. Default: none.'
+                maxLength: 63
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                type: string
               versions:
                 description: |-
                   Versions specifies the initial versions of a topology that uses the class for its control plane and has no spec.versions. Changing

@@ -19,11 +19,8 @@ func trackKeptVolumes(now, before []v1alpha1.InventoryMachineStatus, machines []
 	}
 	for i := range now {
 		s := &now[i]
-		if j := slices.IndexFunc(before, func(b v1alpha1.InventoryMachineStatus) bool {
-			return len(b.KeptVolumes) > 0 && (b.Name == s.Name || (b.Address == s.Address && s.Address != ""))
-		}); j >= 0 {
-			s.KeptVolumes, s.LastCluster = before[j].KeptVolumes, before[j].LastCluster
-		}
+		was := previous(*s, now, before)
+		s.KeptVolumes, s.LastCluster = was.KeptVolumes, was.LastCluster
 		if m := users[s.TakenBy]; m != nil {
 			recordUser(s, m)
 		}
@@ -51,4 +48,20 @@ func recordUser(s *v1alpha1.InventoryMachineStatus, m *v1alpha1.TalosMachine) {
 		s.LastCluster = ""
 	}
 	s.KeptVolumes = kept
+}
+
+// previous returns the earlier status of an entry. Only that of a renamed entry is found by its address, because leases change.
+func previous(s v1alpha1.InventoryMachineStatus, now, before []v1alpha1.InventoryMachineStatus) (was v1alpha1.InventoryMachineStatus) {
+	for _, b := range before {
+		isSame := (s.Address != "" && b.Address == s.Address) ||
+			(len(s.HardwareAddresses) > 0 && slices.Equal(b.HardwareAddresses, s.HardwareAddresses))
+		switch {
+		case len(b.KeptVolumes) == 0:
+		case b.Name == s.Name:
+			return b
+		case isSame && !slices.ContainsFunc(now, func(other v1alpha1.InventoryMachineStatus) bool { return other.Name == b.Name }):
+			was = b
+		}
+	}
+	return was
 }

@@ -41,3 +41,14 @@ func TestKeptVolumes(t *testing.T) {
 		})
 	}
 }
+
+func TestReservationsSurviveSwappedLeases(t *testing.T) {
+	before := []v1alpha1.InventoryMachineStatus{
+		{Name: "x", Address: "192.0.2.1", KeptVolumes: []string{"data"}, LastCluster: "a"},
+		{Name: "y", Address: "192.0.2.2", KeptVolumes: []string{"data"}, LastCluster: "b"},
+	}
+	now := []v1alpha1.InventoryMachineStatus{{Name: "x", Address: "192.0.2.2"}, {Name: "y", Address: "192.0.2.1"}}
+	if trackKeptVolumes(now, before, nil); now[0].LastCluster != "a" || now[1].LastCluster != "b" {
+		t.Errorf("got %+v", now)
+	}
+}

@@ -57,7 +57,7 @@ func (r *reconciler) observe(ctx context.Context, inventory *v1alpha1.TalosInven
 		g.Go(func() error {
 			s, problem := &out[i], ""
 			if m.Address == "" {
-				m.Address, problem = locate(m, inventory.Status.Scan.Machines)
+				m.Address, problem = locate(inventory.Status.Scan.Find(m))
 			}
 			s.Name, s.Address = m.Name, m.Address
 			subject := survey.PolicyMachine(m.Address, m.MaintenanceAddress, m.UUID, m.MaintenanceFingerprint)
@@ -84,8 +84,7 @@ func (r *reconciler) observe(ctx context.Context, inventory *v1alpha1.TalosInven
 }
 
 // locate returns the address at which a scan has found the machine of an entry, or why it has not.
-func locate(m v1alpha1.InventoryMachine, scanned []v1alpha1.DiscoveredMachine) (at, problem string) {
-	found := slices.DeleteFunc(slices.Clone(scanned), func(d v1alpha1.DiscoveredMachine) bool { return !m.Identifies(d) })
+func locate(found []v1alpha1.DiscoveredMachine) (at, problem string) {
 	switch len(found) {
 	case 0:
 		return "", "No scan has found the machine in maintenance mode. Start it, or add its network to spec.ranges"

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/utils/clock"
@@ -36,7 +37,7 @@ const (
 	scanInterval = 30 * time.Second
 	// scanRate is the number of connection attempts per second in one site, for all of its inventories.
 	scanRate = 100
-	// maxScanConnections limits the open connections of one scan, and scanTimeout the wait for one address.
+	// maxScanConnections limits the open connections in one site, and scanTimeout the wait for one address.
 	maxScanConnections, scanTimeout = 128, 3 * time.Second
 	// scanWorkers is the number of inventories that are scanned at the same time.
 	scanWorkers = 32
@@ -48,6 +49,7 @@ const (
 // A session is a connection to one address.
 type session interface {
 	talosAPI
+	Links(ctx context.Context) ([]talos.Link, error)
 	Close()
 }
 
@@ -58,8 +60,14 @@ type scanner struct {
 	reader client.Reader
 	clock  clock.PassiveClock
 	open   func(via route.Route, address string) session
-	// limiters holds a *rate.Limiter for each site.
-	limiters sync.Map
+	// limits holds the *siteLimits of each site.
+	limits sync.Map
+}
+
+// siteLimits are shared by the scans of one site, so that they leave its proxy enough capacity for the clusters.
+type siteLimits struct {
+	attempts    *rate.Limiter
+	connections *semaphore.Weighted
 }
 
 // Reconcile scans one inventory, and writes the result if it has changed.
@@ -94,14 +102,18 @@ func (s *scanner) scan(ctx context.Context, inventory *v1alpha1.TalosInventory) 
 	if err != nil {
 		return result, err
 	}
-	stored, _ := s.limiters.LoadOrStore(inventory.Spec.Site, rate.NewLimiter(scanRate, 1))
-	limiter, _ := stored.(*rate.Limiter)
+	stored, _ := s.limits.LoadOrStore(inventory.Spec.Site,
+		&siteLimits{rate.NewLimiter(scanRate, 1), semaphore.NewWeighted(maxScanConnections)})
+	limits, _ := stored.(*siteLimits)
 	found := make([]v1alpha1.DiscoveredMachine, len(addresses))
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(maxScanConnections)
 	for i, at := range addresses {
+		if limits.connections.Acquire(ctx, 1) != nil {
+			break // The group or the reconcile has the error.
+		}
 		g.Go(func() (err error) {
-			if err = limiter.Wait(ctx); err == nil {
+			defer limits.connections.Release(1)
+			if err = limits.attempts.Wait(ctx); err == nil {
 				found[i], err = discover(ctx, s.open(via, at), at)
 			}
 			return err
@@ -159,6 +171,13 @@ func discover(ctx context.Context, api session, at string) (v1alpha1.DiscoveredM
 		return v1alpha1.DiscoveredMachine{}, nil
 	}
 	readDetails(ctx, api, &s)
+	links, _ := api.Links(ctx) // They only select the order.
+	for _, l := range links {
+		own := slices.Index(s.HardwareAddresses, l.Spec.PermanentAddr.String())
+		if own > 0 && slices.ContainsFunc(l.Addresses, func(p netip.Prefix) bool { return p.Addr().String() == at }) {
+			s.HardwareAddresses[0], s.HardwareAddresses[own] = s.HardwareAddresses[own], s.HardwareAddresses[0]
+		}
+	}
 	d := v1alpha1.DiscoveredMachine{
 		Address: at, UUID: strings.ToLower(s.UUID), HardwareAddresses: s.HardwareAddresses, TalosVersion: s.TalosVersion, Disks: s.Disks,
 	}

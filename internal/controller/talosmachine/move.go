@@ -8,12 +8,14 @@ import (
 	"strconv"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
+	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
+	"github.com/maesh/provider-ichor/internal/decide/identity"
 	"github.com/maesh/provider-ichor/internal/decide/machinepolicy"
 	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/survey"
@@ -28,8 +30,11 @@ const maxCandidates = 3
 // followMove looks for a machine that was not reachable, and saves the address at which it is found. A try that has changed the address
 // must be reverted instead.
 func (e *external) followMove(ctx context.Context, mg *v1alpha1.TalosMachine) error {
+	if mg.Address() == mg.Spec.ForProvider.Address {
+		mg.Status.AtProvider.Moved = nil // It must not take effect again after a revert of the spec.
+	}
 	record, _ := mg.ChangeRecord() // The observation reports an unreadable record.
-	if e.clients == nil || !mg.Spec.ForProvider.Approved || record.Phase() == phase.Tried ||
+	if e.clients == nil || !mg.Spec.ForProvider.Approved || meta.GetExternalName(mg) == "" || record.Phase() == phase.Tried ||
 		mg.GetCondition(v1alpha1.TypeReachable).Status != corev1.ConditionFalse {
 		return nil
 	}
@@ -37,6 +42,7 @@ func (e *external) followMove(ctx context.Context, mg *v1alpha1.TalosMachine) er
 	if err != nil {
 		return err
 	}
+	leads := map[string]identity.Lead{discovered: identity.ByScan, mg.Spec.ForProvider.Address: identity.Known}
 	for _, at := range e.candidates(ctx, mg, discovered) {
 		moved := mg.DeepCopy()
 		if moved.Status.AtProvider.Moved = nil; at != mg.Spec.ForProvider.Address {
@@ -47,16 +53,16 @@ func (e *external) followMove(ctx context.Context, mg *v1alpha1.TalosMachine) er
 			return err
 		}
 		// A machine with several addresses may just have returned from a reboot.
-		if machinepolicy.Check(policies, subject) == nil && e.isFound(ctx, moved, at == discovered) && !e.isFound(ctx, mg, true) {
+		if machinepolicy.Check(policies, subject) == nil && e.isFound(ctx, moved, leads[at]) && !e.isFound(ctx, mg, identity.Known) {
 			return e.saveMove(ctx, mg, moved)
 		}
 	}
 	return nil
 }
 
-func (e *external) isFound(ctx context.Context, mg *v1alpha1.TalosMachine, isApprovedAnywhere bool) bool {
+func (e *external) isFound(ctx context.Context, mg *v1alpha1.TalosMachine, lead identity.Lead) bool {
 	o, err := e.clients.Look(ctx, mg)
-	return err == nil && identify.Pins(mg).Follows(o.Sighting(), survey.SpecFacts(mg).Role, isApprovedAnywhere)
+	return err == nil && identify.Pins(mg).Follows(o.Sighting(), survey.SpecFacts(mg).Role, lead)
 }
 
 // saveMove writes the status at once, because each survey reads the address from the API server.
@@ -105,8 +111,8 @@ func (e *external) discoveredAddress(ctx context.Context, mg *v1alpha1.TalosMach
 		entry, isListed := facts.Find(inventory.Spec.Machines, func(m v1alpha1.InventoryMachine) bool {
 			return m.Approved && m.Address == "" && m.UUID == p.UUID && m.HardwareAddress == p.HardwareAddress
 		})
-		if found, ok := facts.Find(inventory.Status.Scan.Machines, entry.Identifies); isListed && ok && inventory.Spec.Site == p.Site {
-			return found.Address, nil
+		if found := inventory.Status.Scan.Find(entry); isListed && len(found) == 1 && inventory.Spec.Site == p.Site {
+			return found[0].Address, nil
 		}
 	}
 	return "", nil

@@ -141,10 +141,11 @@ func (x Index) ClaimedBy(offer Claim) string {
 	return ""
 }
 
-// PinnedBy is like ClaimedBy for an offer that has only a hardware address.
+// PinnedBy is like ClaimedBy for an offer that has only a hardware address. Any editor can set a pin, so another namespace must also have
+// observed it.
 func (x Index) PinnedBy(namespace, hardwareAddress string) string {
 	for _, c := range x["pin "+hardwareAddress] {
-		if c.countsAgainst(Claim{Namespace: namespace}) {
+		if c.countsAgainst(Claim{Namespace: namespace}) && (c.Namespace == namespace || slices.Contains(c.Observed, c.Pin)) {
 			return c.Namespace + "/" + c.Name
 		}
 	}

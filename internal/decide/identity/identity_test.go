@@ -31,7 +31,11 @@ func TestClaims(t *testing.T) {
 		// want has the results of Conflicts, Blocks and SharesUUID.
 		want string
 	}{
-		"SameUUID":              {func(_, _ *Claim) {}, "true true true"},
+		"SameUUID": {func(_, _ *Claim) {}, "true true true"},
+		"TakenLease": {func(other, own *Claim) {
+			other.Address, other.UUID, other.Qualified, other.IsEstablished = own.Address, "v", "v", true
+			own.IsEstablished, own.HasMoved = true, true
+		}, "false false false"},
 		"Itself":                {func(other, own *Claim) { *other = *own }, "false false false"},
 		"Removed":               {func(other, _ *Claim) { other.IsRemoved = true }, "false false false"},
 		"OnlyAddress":           {func(other, own *Claim) { other.UUID, other.Address = "", own.Address }, "true true false"},
@@ -157,4 +161,48 @@ func TestRecipient(t *testing.T) {
 		})
 	}
 	expectError(t, rendered.CheckFirst(rendered, "u", true), "TalosCluster")
+}
+
+func TestAt(t *testing.T) {
+	if got := fmt.Sprint(At("", "a") == "a", At("x", "a") == At("y", "a"), At("x", "") == ""); got != "true false true" {
+		t.Errorf("got %s", got)
+	}
+}
+
+func TestPinnedBy(t *testing.T) {
+	c, x := claim("first", "x"), Index{}
+	x.Add(&c)
+	if got := x.PinnedBy("a", "x") + x.PinnedBy("a", "y") + x.PinnedBy("b", "x"); got != "a/first" {
+		t.Errorf("got %q", got)
+	}
+	if c.Observed = []string{"x"}; x.PinnedBy("b", "x") == "" {
+		t.Error("another namespace may take an observed machine")
+	}
+}
+
+func TestFollows(t *testing.T) {
+	member, own := Pins{UUID: "u", IsBound: true, Recorded: []string{"x"}}, facts.Of([]string{"x"})
+	configured, blank := Sighting{UUID: "u", Hardware: own}, Sighting{UUID: "u", Qualified: "u", IsInMaintenance: true, Hardware: own}
+	lookalike := blank
+	lookalike.Hardware = facts.Of([]string{"y"})
+	for name, tc := range map[string]struct {
+		pins Pins
+		seen Sighting
+		role facts.Role
+		// want has the results for ByNode, ByScan and Known.
+		want string
+	}{
+		"Worker":          {member, configured, facts.Worker, "true true true"},
+		"ControlPlane":    {member, configured, facts.ControlPlane, "false false true"},
+		"Reset":           {member, blank, facts.ControlPlane, "false true true"},
+		"Lookalike":       {member, lookalike, facts.Worker, "false false false"},
+		"UnknownHardware": {member, Sighting{UUID: "u"}, facts.Worker, "false false false"},
+		"OtherMachine":    {member, Sighting{UUID: "v", Hardware: own}, facts.Worker, "false false false"},
+		"NeverConfigured": {Pins{UUID: "u"}, blank, facts.Worker, "false false false"},
+	} {
+		follows := func(lead Lead) bool { return tc.pins.Follows(tc.seen, tc.role, lead) }
+		if got := fmt.Sprint(follows(ByNode), follows(ByScan), follows(Known)); got != tc.want {
+			t.Errorf("%s: got %s, want %s", name, got, tc.want)
+		}
+	}
 }

@@ -50,17 +50,30 @@ func (p Pins) Check(s Sighting) error {
 	return nil
 }
 
-// Follows reports whether the provider follows a machine to the address of a sighting. A configured machine has proved its identity with
-// the keys of its cluster, but a control plane has also changed its etcd peer address. A machine in maintenance mode proves nothing, so
-// its approval must have been given to its identity instead of an address.
-func (p Pins) Follows(s Sighting, role facts.Role, isApprovedAnywhere bool) bool {
+// A Lead is the reason to look for a machine at an address.
+type Lead int
+
+// Leads of a machine.
+const (
+	// ByNode is an address of its Node.
+	ByNode Lead = iota
+	// ByScan is where an inventory, which has approved its identity without an address, has found it.
+	ByScan
+	// Known is the current address, or that in the spec.
+	Known
+)
+
+// Follows reports whether the provider reaches a machine at the address of a sighting from now on. A configured machine has proved its
+// identity with the keys of its cluster, but a control plane has also changed its etcd peer address. A machine in maintenance mode proves
+// nothing, so it needs an approval that covers any address. Until its first configuration, its topology corrects the spec instead.
+func (p Pins) Follows(s Sighting, role facts.Role, lead Lead) bool {
 	switch {
-	case p.UUID+p.Hardware == "", p.Check(s) != nil:
+	case !p.IsBound, p.Check(s) != nil, !s.Hardware.IsKnown(), len(p.Recorded) > 0 && p.isLookalike(s):
 		return false
 	case s.IsInMaintenance:
-		return isApprovedAnywhere
+		return lead != ByNode
 	}
-	return p.IsBound && role == facts.Worker
+	return role == facts.Worker || lead == Known
 }
 
 // IsFirst reports whether the status lacks the observed identity. Other TalosMachines find duplicates through that status.

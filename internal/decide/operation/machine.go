@@ -57,7 +57,7 @@ func Failure(f facts.Cluster, t facts.MachineID, o Operation) string {
 	case hasMissedCall(m, o):
 		return ""
 	}
-	return checkResult(m, o)
+	return checkResult(f, m, o)
 }
 
 // RemovedFailure is the failure of a machine whose TalosMachine was deleted while the operation was changing it.
@@ -91,7 +91,7 @@ func isAbandoned(f facts.Cluster, m facts.Machine, o Operation) bool {
 }
 
 // checkResult returns why a disrupted machine did not reach the goal of the operation, or an empty string.
-func checkResult(m facts.Machine, o Operation) string {
+func checkResult(f facts.Cluster, m facts.Machine, o Operation) string {
 	live, reachable := m.Live.Get()
 	boot, known := live.BootID.Get()
 	turn := o.Turns[m.ID]
@@ -99,7 +99,7 @@ func checkResult(m facts.Machine, o Operation) string {
 	case live.Mode == facts.Maintenance && o.Down != step.Reset:
 		return m.Name + " restarted in maintenance mode: it lost its disk or booted from another medium. The same could happen to the " +
 			"next machine. Check the boot order of the machines"
-	case o.Down == step.Shutdown && !reachable && !turn.Acknowledged:
+	case o.Down == step.Shutdown && !reachable && !turn.Acknowledged && !f.Disconnected:
 		return m.Name + " became unreachable before it confirmed the shutdown, so it may still be running. Check its console"
 	case !reachable || live.Mode != facts.Configured || !known || boot == turn.BootID:
 		return ""
@@ -320,7 +320,7 @@ func (h machineRun) handleUnreachable() step.Decision {
 	case h.startBootID == "":
 		return h.Wait(reasons.MachineUnreachable, "%s is unreachable (%s), so the operation cannot start on it. Bring it back online",
 			h.Machine.Name, h.Machine.Live.Why())
-	case h.o.Down == step.Shutdown && ((known && !node.Ready) || h.isOnlyControlPlane()):
+	case h.o.Down == step.Shutdown && ((known && !node.Ready) || (h.isOnlyControlPlane() && !h.Cluster.Disconnected)):
 		return nil
 	case h.o.Down == step.Shutdown:
 		return h.Wait(reasons.WaitingForReboot, "%s is no longer reachable. Waiting until its Node is NotReady. If the Node stays Ready, "+

@@ -25,7 +25,25 @@ func (p *planning) checkEdits() error {
 				"for it, which requires permission to approve machines, or set %s back to %q", l.Name, field, was, listed, field, was)
 		}
 	}
+	for i := range p.Machines {
+		if m := &p.Machines[i]; m.Approved && m.Site != p.Site && !m.Deleting && !p.isApprovedAtSite(m) {
+			return fmt.Errorf("machine %q was approved for the site %q. Approve it for the new site in its list, inventory or class, or set "+
+				"spec.site back", m.Name, m.Site)
+		}
+	}
 	return nil
+}
+
+// isApprovedAtSite reports whether the source of a machine approves it for the site of the topology. Its address may belong to another
+// machine there.
+func (p *planning) isApprovedAtSite(m *Machine) bool {
+	if g := p.group(m.Role, m.Pool); p.vms[m.Name] != nil {
+		return g != nil && g.IsUsable
+	}
+	approves := func(e Entry) bool { return e.Name == m.Name && e.Approved }
+	return slices.ContainsFunc(p.Listed, approves) || slices.ContainsFunc(p.Pools, func(pool Pool) bool {
+		return slices.ContainsFunc(pool.Offers, func(o Offer) bool { return approves(o.Entry) && o.IsAtSite && o.describes(m) })
+	})
 }
 
 // previousAt returns the unlisted machine that has the address of a new one, or nil. Admission refuses the new one until it is gone.

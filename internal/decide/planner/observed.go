@@ -50,6 +50,8 @@ type Spec struct {
 	// Name is the name of the cluster, which is the prefix of the object names.
 	Name          string
 	ControlPlanes int
+	// Site is the site of all machines, or empty.
+	Site string
 	// Talos is the desired Talos version. It is empty while it is not known.
 	Talos string
 	// Listed are the machines in the spec, in spec order. Removals is spec.removals.
@@ -122,6 +124,8 @@ type Offer struct {
 
 	// IsFree is true if the inventory reports the machine as free at its current address.
 	IsFree, IsSelected bool
+	// IsAtSite is true if the inventory has the site of the topology.
+	IsAtSite bool
 	// NameErr is set if the machine cannot have its name in this topology.
 	NameErr error
 }
@@ -244,6 +248,8 @@ type Machine struct {
 	// RemovesMember is true if the provider may remove its etcd member while it is unreachable.
 	RemovesMember                        bool
 	Ready, Reachable, Removable, Removal Condition
+	// Site is the site in the TalosMachine, or empty.
+	Site string
 }
 
 func (m *Machine) isNodeDown() bool { return !m.NodeNotReadySince.IsZero() }

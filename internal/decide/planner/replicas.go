@@ -56,6 +56,9 @@ func (p *planning) selectMachines(pool Pool) (taken, surplus []string) {
 		surplus = append(surplus, m.Name)
 	}
 	vacant := max(n-len(taken)-p.countUnlisted(pool), 0)
+	if pool.Name == "" && len(free) < vacant { // An even number of control planes would block other work indefinitely.
+		return taken, surplus
+	}
 	return append(taken, free[:min(vacant, len(free))]...), surplus
 }
 

@@ -67,6 +67,8 @@ func checkIdle(o object) error {
 	switch at := c.Status.AtProvider; {
 	case at.Disruption != nil, c.GetAnnotations()[v1alpha1.AnnotationRotation] != "", m.IsLeaving():
 		return fmt.Errorf("%s has a change, a rotation or a removal in progress. Wait until it has finished", manifest.Name(o))
+	case m.Spec.ForProvider.Role == v1alpha1.RoleControlPlane && m.Address() != m.Spec.ForProvider.Address:
+		return fmt.Errorf("%s has moved. Set its spec.forProvider.address to %s", manifest.Name(o), m.Address())
 	case at.Promotion.Pending != "":
 		return fmt.Errorf("%s has a change that waits for its predecessor. Wait until it is promoted", manifest.Name(o))
 	case at.Rollout != nil && at.Rollout.NewerCheckpoint != "":

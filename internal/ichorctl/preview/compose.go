@@ -204,7 +204,7 @@ func rosterWithSamples(t *topology.TalosTopology, before ClusterObjects) roster.
 			entry, ok := strings.CutPrefix(name, t.GetName()+"-"+roster.InventoryPrefix(p))
 			if ok && m.GetLabels()[topology.LabelPool] == p.Name && !hasVM(m) {
 				zone := m.Spec.ForProvider.Node.Labels[corev1.LabelTopologyZone]
-				own.Spec.Machines = append(own.Spec.Machines, v1alpha1.InventoryMachine{Name: entry, Zone: zone})
+				own.Spec.Machines = append(own.Spec.Machines, v1alpha1.InventoryMachine{Name: entry, Zone: zone, Approved: true})
 			}
 		}
 		for range *p.Replicas {

@@ -165,7 +165,8 @@ func (c *Cluster) do(ctx context.Context, f facts.Cluster, d step.Act, in act.In
 
 // retryIfBooting turns the errors of a machine that restarts its API into progress.Pending errors.
 func retryIfBooting(err error) error {
-	if slices.Contains([]talos.Class{talos.Unreachable, talos.Timeout, talos.NotReady, talos.Ambiguous}, talos.ClassOf(err)) {
+	transient := []talos.Class{talos.Unreachable, talos.Timeout, talos.NotReady, talos.Ambiguous, talos.ProxyFailed}
+	if slices.Contains(transient, talos.ClassOf(err)) {
 		return progress.Pending(err.Error())
 	}
 	return err

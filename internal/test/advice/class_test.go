@@ -160,6 +160,12 @@ var classStories = []story{
 		ways: []follow{{words: "must set its spec.approved", do: editingClass(func(s *classSpec) { s.Approved = true })}},
 	},
 	{
+		name:  "ClassOfAnotherSite",
+		begin: withClass(editingClass(func(s *classSpec) { s.Site = site })),
+		told:  vmsMessage, ends: hasRunningVMs,
+		ways: []follow{{words: "Give both the same spec.site", do: editingClass(func(s *classSpec) { s.Site = "" })}},
+	},
+	{
 		name:  "ClassForOtherNamespace",
 		begin: withClass(editingClass(func(s *classSpec) { s.Namespaces = []string{"other"} })),
 		told:  vmsMessage,

@@ -84,6 +84,19 @@ var siteStories = []story{
 		}}},
 	},
 	{
+		name: "ApprovedForAnotherSite",
+		begin: func(w *world) {
+			atSite(w)
+			w.defineSite("more", "other")
+			w.topology.Spec.Site, w.topology.Spec.Pools[0].Machines[0].Approved = "other", false
+		},
+		told: saysOf(topologyv1.TypeValid), ends: func(w *world) bool { return valid(w) && works(w) },
+		ways: []follow{
+			{words: "Approve it for the new site", do: func(w *world, _ string) { w.topology.Spec.Pools[0].Machines[0].Approved = true }},
+			{words: "set spec.site back", do: func(w *world, _ string) { w.topology.Spec.Site = site }},
+		},
+	},
+	{
 		name:  "MayNotScan",
 		begin: func(w *world) { w.tenant = true; w.create(scanning()) },
 		told:  refusal, ends: func(w *world) bool { return w.get(&v1alpha1.TalosInventory{}, "rack") },

@@ -87,6 +87,7 @@ var layout = map[string]layer{
 		},
 	},
 	"internal/decide/facts":         {},
+	"internal/route":                {never: both(noKubernetes, noGRPC)},
 	"internal/decide/approval":      {},
 	"internal/decide/machinepolicy": {},
 	"internal/test/fixture":         {imports: []string{"internal/decide/facts", "internal/decide/step"}},
@@ -164,7 +165,7 @@ var layout = map[string]layer{
 		},
 		never: noTalosAPI,
 	},
-	"internal/talos": {imports: []string{"internal/talos/address", "internal/redact"}, never: noKubernetes},
+	"internal/talos": {imports: []string{"internal/route", "internal/talos/address", "internal/redact"}, never: noKubernetes},
 	"internal/talos/machineconfig": {
 		imports: []string{
 			"internal/compat", "internal/decide/facts", "internal/decide/installer", "internal/quota", "internal/redact",
@@ -215,6 +216,7 @@ var layout = map[string]layer{
 	},
 	"internal/connect": {
 		imports: []string{
+			"internal/route",
 			"apis/v1alpha1", "internal/kube/consistent", "internal/snapshotstore", "internal/talos", "internal/talos/address",
 			"internal/talos/pki",
 		},
@@ -270,6 +272,7 @@ var layout = map[string]layer{
 	},
 	"internal/controller/talosinventory": {
 		imports: []string{
+			"internal/route", "apis/reasons", "internal/connect",
 			"apis/v1alpha1", "internal/controller/wiring", "internal/decide/identity", "internal/decide/machinepolicy",
 			"internal/decide/volume", "internal/identify", "internal/kube/ratelimit", "internal/survey", "internal/talos",
 			"internal/talos/address",
@@ -525,6 +528,7 @@ var layout = map[string]layer{
 	"internal/schedule": {imports: []string{"apis/v1alpha1"}, never: both(noTalosAPI, noReconcile)},
 	"internal/topology/roster": {
 		imports: []string{
+			"apis/reasons",
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/decide/facts", "internal/decide/identity",
 			"internal/decide/planner", "internal/identify", "internal/machineclass", "internal/talos/address",
 		},
@@ -535,6 +539,7 @@ var layout = map[string]layer{
 	// What people run themselves. It asks machines what they are, and changes nothing on one.
 	"internal/ichorctl": {
 		imports: []string{
+			"internal/route", "internal/ichorctl/pins",
 			"apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/addon", "internal/agefile", "internal/compat",
 			"internal/connect", "internal/decide/facts", "internal/decide/guard", "internal/decide/operation", "internal/decide/removal",
 			"internal/decide/restore", "internal/decide/step", "internal/decide/versionpath", "internal/decide/volume",
@@ -573,6 +578,7 @@ var layout = map[string]layer{
 	},
 	"internal/ichorctl/workstation": {
 		imports: []string{
+			"internal/route",
 			"apis/reasons", "apis/v1alpha1", "internal/act", "internal/addon", "internal/connect", "internal/decide/bootstrap",
 			"internal/decide/checkpoint", "internal/decide/etcd", "internal/decide/facts", "internal/decide/guard",
 			"internal/decide/identity", "internal/decide/install", "internal/decide/machinepolicy", "internal/decide/rejoin",
@@ -610,6 +616,7 @@ var layout = map[string]layer{
 	},
 	"internal/ichorctl/preview": {
 		imports: []string{
+			"internal/identify",
 			"internal/addon", "internal/yamlstream",
 			"internal/talos/machineconfig/convert", "internal/versions",
 			"apis/topology/v1alpha1", "apis/v1alpha1", "internal/compat", "internal/crd", "internal/decide/identity",

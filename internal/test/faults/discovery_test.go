@@ -59,7 +59,7 @@ func testDiscovery(t *testing.T) {
 	w.eventually("both are new", func(ctx context.Context) error {
 		return errors.Join(w.Get(ctx, client.ObjectKeyFromObject(inventory), inventory), differs(2, len(inventory.Status.New)))
 	})
-	w.ichorctl("approve", "--yes", inventory.Status.New[0], inventory.Status.New[1])
+	must(t, w.ichorctl("approve", "--yes", inventory.Status.New[0], inventory.Status.New[1]))
 	w.swapLeases("twin-1", "twin-2")
 	w.scanned(inventory, "twin-2", "twin-1")
 	w.eventually("each entry has followed its machine", func(ctx context.Context) error {
@@ -118,12 +118,13 @@ func (w *world) swapLeases(a, b string) {
 	w.fleet.Lease(map[*simulator.Machine]netip.Addr{w.box(a): w.box(b).Address(), w.box(b): w.box(a).Address()})
 }
 
-func (w *world) ichorctl(args ...string) {
+func (w *world) ichorctl(args ...string) error {
 	w.t.Helper()
 	kubeconfig := filepath.Join(w.t.TempDir(), "kubeconfig")
 	must(w.t, os.WriteFile(kubeconfig, w.kubeconfig, 0o600))
-	c := &ichorctl.Call{Out: w.t.Output(), Err: w.t.Output(), Clock: clock.RealClock{}, Name: "ichorctl"}
+	c := &ichorctl.Call{In: strings.NewReader(""), Out: w.t.Output(), Err: w.t.Output(), Clock: clock.RealClock{}, Name: "ichorctl"}
 	if code := c.Run(w.t.Context(), append(args, "--kubeconfig", kubeconfig, "--namespace", namespace)); code != 0 {
-		w.t.Fatalf("ichorctl %q has exited with %d", args, code)
+		return fmt.Errorf("ichorctl %q has exited with %d", args, code)
 	}
+	return nil
 }

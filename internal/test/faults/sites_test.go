@@ -123,6 +123,10 @@ func (w *world) declareSites() {
 	_, err = io.WriteString(stdin, "\n")
 	must(t, err)
 
+	w.eventually("ichorctl finds the far machine", func(context.Context) error {
+		return w.ichorctl("init", far, "--machines=127.20.0.11", "--proxy=http://ichor:test@192.0.2.2:8888", "--control-planes=1")
+	})
+
 	w.endpoint = "https://127.20.0.2:6443"
 	w.declareCluster(declared)
 	w.create(&corev1.Secret{Namespace: namespace, Name: far, StringData: map[string]string{"username": "ichor", "password": "test\n"}})

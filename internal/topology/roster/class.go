@@ -27,6 +27,7 @@ type Group struct {
 	installer *v1alpha1.Installer
 	talos     string
 	updates   v1alpha1.WorkerUpdates
+	site      v1alpha1.SiteName
 }
 
 // ClassGroups returns the groups that use a class: the control plane first, then the pools in spec order.
@@ -36,7 +37,7 @@ func ClassGroups(s topology.TalosTopologySpec) []Group {
 		if g.Group = (planner.Group{Pool: pool, Class: g.From.Class, Role: role, Count: count}); g.Repair != nil {
 			g.RepairAfter, g.MaxUnhealthy = g.Repair.After.Duration, g.Repair.MaxUnhealthy
 		}
-		g.installer, g.talos = cmp.Or(g.Settings.Installer, s.Installer), s.Versions.Normalized().Talos
+		g.installer, g.talos, g.site = cmp.Or(g.Settings.Installer, s.Installer), s.Versions.Normalized().Talos, s.Site
 		g.PinnedTalos = v1alpha1.NormalizeVersion(g.updates.Versions.Talos)
 		out = append(out, g)
 	}
@@ -85,6 +86,10 @@ func (g Group) Resolve(class *v1alpha1.TalosMachineClass, namespace, topologyNam
 	use, problem := machineclass.Resolve(class, g.From, namespace, topologyName)
 	if problem != nil {
 		return nil, problem
+	}
+	if class.Spec.Site != g.site {
+		return nil, &machineclass.Problem{Reason: topology.ReasonClassNotAllowed, Message: fmt.Sprintf("TalosMachineClass %q has the site %q, "+
+			"but the topology has %q. Give both the same spec.site", g.Class, class.Spec.Site, g.site)}
 	}
 	if len(class.Spec.Extensions) > 0 && g.installer != nil && g.installer.Image+g.installer.Schematic != "" {
 		return nil, &machineclass.Problem{Reason: topology.ReasonTemplateInvalid, Message: fmt.Sprintf("TalosMachineClass %q requires "+

@@ -25,7 +25,6 @@ type Roster struct {
 	// Spec has no usable group, and no pause or maintenance window.
 	Spec planner.Spec
 
-	site     v1alpha1.SiteName
 	groups   []Group
 	settings map[settingsKey]v1alpha1.TalosMachineParameters
 }
@@ -38,8 +37,10 @@ type settingsKey struct {
 // New returns the roster of a topology. An inventory without an entry in inventories is unavailable.
 func New(name string, s topology.TalosTopologySpec, inventories map[string]*v1alpha1.TalosInventory) Roster {
 	r := Roster{
-		Spec: planner.Spec{Name: name, ControlPlanes: s.ControlPlanes.Count, Removals: s.Removals, Talos: s.Versions.Normalized().Talos},
-		site: s.Site, groups: ClassGroups(s), settings: map[settingsKey]v1alpha1.TalosMachineParameters{},
+		Spec: planner.Spec{
+			Name: name, ControlPlanes: s.ControlPlanes.Count, Site: string(s.Site), Removals: s.Removals, Talos: s.Versions.Normalized().Talos,
+		},
+		groups: ClassGroups(s), settings: map[settingsKey]v1alpha1.TalosMachineParameters{},
 	}
 	for _, m := range List(s) {
 		r.Spec.Listed = append(r.Spec.Listed, r.add(planner.FromSpec, m))
@@ -76,8 +77,8 @@ func entryOf(name, pool string, p v1alpha1.TalosMachineParameters) planner.Entry
 func (r Roster) offers(p topology.Pool, inventory *v1alpha1.TalosInventory) []planner.Offer {
 	isFree, foundAt := map[[2]string]bool{}, map[string]string{}
 	for _, s := range inventory.Status.Machines {
-		isOwn := s.State == v1alpha1.InventoryReserved && s.LastCluster == inventory.GetNamespace()+"/"+r.Spec.Name
-		isFree[[2]string{s.Name, s.Address}] = (s.State == v1alpha1.InventoryFree || isOwn) && inventory.Spec.Site == r.site
+		isFree[[2]string{s.Name, s.Address}] = s.State == v1alpha1.InventoryFree ||
+			(s.State == v1alpha1.InventoryReserved && s.LastCluster == inventory.GetNamespace()+"/"+r.Spec.Name)
 		foundAt[s.Name] = s.Address
 	}
 	all := make([]planner.Offer, 0, len(inventory.Spec.Machines))
@@ -86,6 +87,7 @@ func (r Roster) offers(p topology.Pool, inventory *v1alpha1.TalosInventory) []pl
 		e := r.add(planner.FromInventory, FromInventory(p, m))
 		all = append(all, planner.Offer{
 			Entry: e, IsFree: isFree[[2]string{m.Name, m.Address}], NameErr: CheckMachineName(r.Spec.Name, e.Name),
+			IsAtSite:   string(inventory.Spec.Site) == r.Spec.Site,
 			IsSelected: p.From.Selector == nil || labels.SelectorFromValidatedSet(p.From.Selector.MatchLabels).Matches(labels.Set(m.Labels)),
 		})
 	}
@@ -99,7 +101,7 @@ func (r Roster) Parameters(e planner.Entry, class machineclass.Settings, zone st
 		p = FromClass(r.groups[i], topology.Machine{Zone: zone}, class).Parameters
 	}
 	identify.Set(&p, e.Identity)
-	p.Site, p.Approved, p.ClusterRef = r.site, e.Approved, &v1alpha1.ClusterReference{Name: r.Spec.Name}
+	p.Site, p.Approved, p.ClusterRef = v1alpha1.SiteName(r.Spec.Site), e.Approved, &v1alpha1.ClusterReference{Name: r.Spec.Name}
 	return p
 }
 
@@ -151,7 +153,7 @@ func Observe(name string, o *v1alpha1.TalosMachine) planner.Machine {
 		Removable:     ConditionOf(o, v1alpha1.TypeRemovable),
 		Removal:       ConditionOf(o, v1alpha1.TypeRemoval),
 	}
-	m.At = address.Normalize(o.Address())
+	m.At, m.Site = address.Normalize(o.Address()), string(p.Site)
 	m.CanPrepare, m.Preparing = o.CanPrepareRemoval(), o.IsPreparingRemoval()
 	m.WasNamed = annotations[topology.AnnotationNamedInRemovals] != ""
 	m.Talos, m.LocalData = o.Status.AtProvider.TalosVersion, localDataOf(o)
