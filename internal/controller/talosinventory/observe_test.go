@@ -172,7 +172,7 @@ func TestObserveMachines(t *testing.T) {
 			want: []says{{State: v1alpha1.InventoryRefused}},
 		},
 		"OutsideOfTheSite": {
-			reason: "Admission would refuse each topology that takes it, and nothing is asked where the site has no machines.",
+			reason: "Admission would refuse each topology that takes it, and nothing is asked where the machine policy allows no machines.",
 			listed: []v1alpha1.InventoryMachine{at("198.51.100.1")}, objects: []client.Object{site},
 			want: []says{{State: v1alpha1.InventoryRefused}},
 		},

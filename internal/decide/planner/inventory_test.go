@@ -28,7 +28,7 @@ func addressesOf(r Result) string {
 	return strings.Join(all, " ")
 }
 
-func TestOnlyANewMachineGetsTheLeaseOfItsEntry(t *testing.T) {
+func TestOnlyUnjoinedMachinesGetTheLeaseOfTheirEntry(t *testing.T) {
 	pool := Pool{Name: "a", Replicas: 1, Inventory: "rack", Offers: []Offer{offerOf(pinnedEntry("a-1", "a", "new"))}}
 	for want, hasJoined := range map[string]bool{"new": false, "old": true} {
 		r := Plan(running(pool, Machine{Entry: pinnedEntry("a-1", "a", "old"), Referenced: true, HasJoined: hasJoined}))

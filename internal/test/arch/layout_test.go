@@ -306,7 +306,7 @@ var layout = map[string]layer{
 	},
 	"internal/controller/talosmachine": {
 		imports: []string{
-			"internal/versions",
+			"internal/versions", "internal/talos/address",
 			"internal/decide/service",
 			"apis/phase", "apis/reasons", "apis/topology/v1alpha1", "apis/v1alpha1", "internal/act", "internal/connect",
 			"internal/controller/talosmachine/status", "internal/controller/talosmachine/watch", "internal/controller/wiring",

@@ -100,7 +100,7 @@ func differs[T any](want, got T) error {
 // scanned waits until the scan lists exactly these machines.
 func (w *world) scanned(inventory *v1alpha1.TalosInventory, names ...string) {
 	w.t.Helper()
-	w.eventually("the scan lists the blank machines", func(ctx context.Context) error {
+	w.eventually("the scan lists the unconfigured machines", func(ctx context.Context) error {
 		var want, got []string
 		err := w.Get(ctx, client.ObjectKeyFromObject(inventory), inventory)
 		for _, name := range names {

@@ -151,7 +151,7 @@ func (w *world) create(o client.Object) {
 	must(w.t, w.Create(context.Background(), o))
 }
 
-// declareCluster declares a cluster of so many control planes, with the site's decisions.
+// declareCluster declares a cluster of so many control planes, and its provider config.
 func (w *world) declareCluster(controlPlanes int) {
 	w.t.Helper()
 	w.create(&corev1.Namespace{Name: namespace})
