@@ -18,7 +18,7 @@ rules:
     verbs: [list, watch]
   - apiGroups: [ichor.maesh.dev]
     resources: [talosinventories/status]
-    verbs: [update, patch]
+    verbs: [update]
   # The webhook validates a topology against its classes.
   - apiGroups: [ichor.maesh.dev]
     resources: [talosmachineclasses]

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/time/rate"
 	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/client-go/util/retry"
 	"k8s.io/utils/clock"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
@@ -76,18 +77,25 @@ func (s *scanner) Reconcile(ctx context.Context, req reconcile.Request) (result 
 	if err := s.kube.Get(ctx, req.NamespacedName, inventory); err != nil {
 		return result, client.IgnoreNotFound(err)
 	}
-	before, began := inventory.DeepCopy(), s.clock.Now()
-	if inventory.Status.Scan = (v1alpha1.InventoryScan{}); len(inventory.Spec.Ranges) > 0 {
+	began, last, found := s.clock.Now(), inventory.Status.Scan, v1alpha1.InventoryScan{}
+	if len(inventory.Spec.Ranges) > 0 {
 		var err error
-		if inventory.Status.Scan, err = s.scan(ctx, inventory); err != nil { // An outage is no reason to forget a machine.
-			inventory.Status.Scan = v1alpha1.InventoryScan{Machines: before.Status.Scan.Machines, Problem: "The scan has failed: " + err.Error()}
+		if found, err = s.scan(ctx, inventory); err != nil { // An outage is no reason to forget a machine.
+			found = v1alpha1.InventoryScan{Machines: last.Machines, Problem: "The scan has failed: " + err.Error()}
 		}
 		result.RequeueAfter = max(scanInterval-s.clock.Since(began), time.Second)
 	}
-	if ctx.Err() != nil || equality.Semantic.DeepEqual(before.Status.Scan, inventory.Status.Scan) {
+	if ctx.Err() != nil || equality.Semantic.DeepEqual(last, found) {
 		return result, nil
 	}
-	if err := s.kube.Status().Patch(ctx, inventory, client.MergeFrom(before)); client.IgnoreNotFound(err) != nil {
+	err := retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+		if err := s.kube.Get(ctx, req.NamespacedName, inventory); err != nil {
+			return err
+		}
+		inventory.Status.Scan = found
+		return s.kube.Status().Update(ctx, inventory)
+	})
+	if client.IgnoreNotFound(err) != nil {
 		return reconcile.Result{}, fmt.Errorf("cannot write the scan of TalosInventory %q: %w", req.Name, err)
 	}
 	return result, nil

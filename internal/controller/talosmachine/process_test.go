@@ -320,7 +320,9 @@ func (b *bench) newProcess() process {
 		cached = p.cache
 	}
 	p.survey = survey.NewWith(b.mgmt, &awaited{Reader: cached, server: b.mgmt}, b.Access(), b.clock)
-	p.survey.Maintenance = b.Access().Maintenance
+	p.survey.Maintenance = func(_ context.Context, m *v1alpha1.TalosMachine, fingerprint string) (survey.Machine, error) {
+		return b.Access().Maintenance(m.MaintenanceAddress(), fingerprint), nil
+	}
 	hints := requeue.NewHints(0)
 	leases := clusterlock.New(cached, b.mgmt, b.clock)
 	leases.HolderGone = b.holderGone
