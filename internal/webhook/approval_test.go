@@ -170,7 +170,11 @@ func TestApprovalRequiresPermission(t *testing.T) {
 
 func TestOnlyApproversSelectWhatIsScanned(t *testing.T) {
 	ns := newNamespace(t)
-	can, cannot := as(t, approver, ns), as(t, tenant, ns)
+	editor := &rbacv1.ClusterRole{Name: ns, Rules: []rbacv1.PolicyRule{
+		{APIGroups: []string{v1alpha1.Group}, Resources: []string{"talosinventories"}, Verbs: []string{"create", "patch"}},
+	}}
+	create(t, editor)
+	can, cannot := as(t, approver, ns), bind(t, tenant, ns, editor)
 	o := &v1alpha1.TalosInventory{Namespace: ns, Name: "rack", Spec: v1alpha1.TalosInventorySpec{Ranges: []string{"192.0.2.0/25"}}}
 	expectRefusal(t, cannot.Create(t.Context(), o.DeepCopy()), "MayNotApprove", "spec.ranges")
 	expectAdmitted(t, can.Create(t.Context(), o))

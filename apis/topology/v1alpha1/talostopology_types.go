@@ -213,6 +213,8 @@ func (c ControlPlanes) Class() string {
 // +kubebuilder:validation:XValidation:rule="has(self.install) || ((!has(self.from) || has(self.from.class)) && (!has(self.machines) || self.machines.all(m, has(m.install))))",message="install must be set: in the pool, or for each of its machines"
 // +kubebuilder:validation:XValidation:rule="has(self.from) || !has(self.replicas) || self.replicas <= (has(self.machines) ? size(self.machines) : 0)",message="replicas cannot exceed the number of machines in the pool. List more machines, or lower replicas"
 // +kubebuilder:validation:XValidation:rule="has(self.from) || has(self.machines)",message="a pool needs machines: list them in machines, or set from.inventory or from.class"
+// +kubebuilder:validation:XValidation:rule="!has(self.from) || has(self.from.inventory) != has(self.from.class)",message="from of a pool must set exactly one of inventory, the name of a TalosInventory, and class, the name of a TalosMachineClass"
+// +kubebuilder:validation:XValidation:rule="!has(self.from) || (has(self.from.class) ? !has(self.from.selector) : !has(self.from.parameters))",message="from.selector requires from.inventory, and from.parameters requires from.class"
 // +kubebuilder:validation:XValidation:rule="!has(self.repair) || (has(self.from) && has(self.from.class))",message="repair requires from.class, because it replaces a dead worker with a new VM"
 // +kubebuilder:validation:XValidation:rule="!has(self.from) || has(self.replicas)",message="a pool that sets from must also set replicas: the number of machines to run"
 type Pool struct {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -27,6 +28,11 @@ const apps = "default"
 // worker is the way out of a worker, past everything that can be in it.
 func worker(w *world) {
 	k, node := w.kubernetes(), hostname("w-1")
+	// The machine violates this policy, so the provider does not correct a wrong address by itself.
+	strict := &v1alpha1.ClusterProviderConfig{Name: "strict"}
+	strict.Spec.Credentials.Source = xpv2.CredentialsSourceNone
+	strict.Spec.MachinePolicy = &v1alpha1.MachinePolicy{RequiredPins: []v1alpha1.MachinePin{v1alpha1.PinMaintenanceFingerprint}}
+	w.create(strict)
 	before := w.now()
 	untouched := func(w *world) { w.nothingSent(before) }
 	w.endure("w-1", []stage{

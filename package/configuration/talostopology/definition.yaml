@@ -2591,6 +2591,13 @@ spec:
                   - message: 'a pool needs machines: list them in machines, or set
                       from.inventory or from.class'
                     rule: has(self.from) || has(self.machines)
+                  - message: from of a pool must set exactly one of inventory, the
+                      name of a TalosInventory, and class, the name of a TalosMachineClass
+                    rule: '!has(self.from) || has(self.from.inventory) != has(self.from.class)'
+                  - message: from.selector requires from.inventory, and from.parameters
+                      requires from.class
+                    rule: '!has(self.from) || (has(self.from.class) ? !has(self.from.selector)
+                      : !has(self.from.parameters))'
                   - message: repair requires from.class, because it replaces a dead
                       worker with a new VM
                     rule: '!has(self.repair) || (has(self.from) && has(self.from.class))'
