@@ -2,6 +2,7 @@ package route
 
 import (
 	"bufio"
+	"context"
 	"crypto/tls"
 	"encoding/base64"
 	"errors"
@@ -18,10 +19,10 @@ const maxResponse = 64 << 10
 
 // connectHTTP asks an HTTP proxy for a connection. The deadline covers only TLS, because the proxy responds after it has tried the target.
 // The callers send first, so no data of the target follows the response.
-func (r Route) connectHTTP(conn net.Conn, address string, deadline time.Time) (net.Conn, error) {
+func (r Route) connectHTTP(ctx context.Context, conn net.Conn, address string, deadline time.Time) (net.Conn, error) {
 	if r.scheme == "https" {
 		secure := tls.Client(conn, &tls.Config{ServerName: r.URL().Hostname(), MinVersion: tls.VersionTLS12})
-		err := errors.Join(conn.SetDeadline(deadline), secure.Handshake(), conn.SetDeadline(time.Time{}))
+		err := errors.Join(conn.SetDeadline(deadline), secure.HandshakeContext(ctx), conn.SetDeadline(time.Time{}))
 		if err != nil {
 			return nil, &ProxyError{r, err}
 		}

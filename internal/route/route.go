@@ -82,12 +82,13 @@ func (r Route) Dial(ctx context.Context, address string, patience time.Duration)
 	if err != nil {
 		return nil, &ProxyError{r, err}
 	}
-	open := r.connectHTTP
-	if r.scheme == "socks5" {
-		open = r.connectSOCKS
-	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
-	tunnel, err := open(conn, address, d.Deadline)
+	var tunnel net.Conn
+	if r.scheme == "socks5" {
+		tunnel, err = r.connectSOCKS(conn, address, d.Deadline)
+	} else {
+		tunnel, err = r.connectHTTP(ctx, conn, address, d.Deadline)
+	}
 	if !stop() {
 		err = fmt.Errorf("the proxy has not reached %s: %w", address, ctx.Err())
 	}

@@ -22,14 +22,8 @@ func (in *Input) validate() error {
 		return fmt.Errorf("spec.endpoint %q must be an https URL with host and port, such as https://192.0.2.10:6443", s.Endpoint)
 	case (s.Versions.Talos == "" || s.Versions.Kubernetes == "") && (g == nil || g.Use != nil):
 		return errors.New("spec.versions.talos and spec.versions.kubernetes must be set")
-	case !slices.Contains([]int{1, 3, 5}, s.ControlPlanes.Count):
-		return fmt.Errorf("spec.controlPlanes.count %d must be 1, 3 or 5", s.ControlPlanes.Count)
-	case len(s.ControlPlanes.Machines) == 0 && s.ControlPlanes.From == nil:
-		return errors.New("spec.controlPlanes.machines must list at least one control plane")
-	case s.ControlPlanes.From != nil && g == nil && s.ControlPlanes.Install == nil:
-		return errors.New("spec.controlPlanes.install must be set for machines from an inventory")
 	}
-	if err := roster.CheckName(in.Owner.Base()); err != nil {
+	if err := cmp.Or(checkControlPlanes(s.ControlPlanes), roster.CheckName(in.Owner.Base())); err != nil {
 		return err
 	}
 	for _, p := range s.Pools {
@@ -43,6 +37,18 @@ func (in *Input) validate() error {
 		}
 	}
 	return cmp.Or(cmp.Or(roster.CheckGroups(in.Owner.Base(), roster.ClassGroups(s))...), checkMachines(in.Owner.Base(), roster.List(s)))
+}
+
+func checkControlPlanes(c topology.ControlPlanes) error {
+	switch {
+	case !slices.Contains([]int{1, 3, 5}, c.Count):
+		return fmt.Errorf("spec.controlPlanes.count %d must be 1, 3 or 5", c.Count)
+	case len(c.Machines) == 0 && c.From == nil:
+		return errors.New("spec.controlPlanes.machines must list at least one control plane")
+	case c.From != nil && c.Class() == "" && c.Install == nil:
+		return errors.New("spec.controlPlanes.install must be set for machines from an inventory")
+	}
+	return nil
 }
 
 func isEndpoint(text string) bool {

@@ -86,7 +86,7 @@ func (s *scanner) Reconcile(ctx context.Context, req reconcile.Request) (result 
 		result.RequeueAfter = max(scanInterval-s.clock.Since(began), time.Second)
 	}
 	if ctx.Err() != nil || equality.Semantic.DeepEqual(last, found) {
-		return result, nil
+		return result, ctx.Err()
 	}
 	err := retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		if err := s.kube.Get(ctx, req.NamespacedName, inventory); err != nil {

@@ -238,6 +238,7 @@ func TestSwappedAddressesWithSharedUUID(t *testing.T) {
 	forSharedUUIDs(t, func(t *testing.T, uuid string) {
 		b := newShared(t, uuid)
 		x, y := b.Machine("w-1"), b.Machine("w-2")
+		x.NodeAddress, y.NodeAddress = x.Address, y.Address // The Nodes do not show the new addresses yet.
 		x.Address, y.Address, y.Talos = y.Address, x.Address, "v1.13.8"
 		b.patchAll("17")
 		b.reconcileEach("w-1", "w-2")
@@ -253,7 +254,7 @@ func TestSwappedAddressesWithSharedUUID(t *testing.T) {
 		b.remove("w-1")
 		b.reconcileEach("w-1")
 		b.wantSent()
-		x.Address, y.Address = y.Address, x.Address
+		x.NodeAddress, y.NodeAddress = "", ""
 		b.wantWorkerRemoved("w-1")
 	})
 }

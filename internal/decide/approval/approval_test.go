@@ -188,7 +188,12 @@ func TestSite(t *testing.T) {
 	near := Machine{Name: "a", Address: "192.0.2.1"}
 	far := near
 	far.Site = "edge"
-	w := Write{Before: []Machine{near}, After: []Machine{far}, Origin: Topology, IsApplied: func(_ Machine, f string) bool { return f != "site" }}
+	w := Write{
+		Before:    []Machine{near},
+		After:     []Machine{far},
+		Origin:    Topology,
+		IsApplied: func(_ Machine, f string) bool { return f != "site" },
+	}
 	if got, _ := Evaluate(w); got != Unauthorized || w.MayExtend() {
 		t.Errorf("a tenant moves an approval to another site: %v", got)
 	}

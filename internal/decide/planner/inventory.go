@@ -15,7 +15,7 @@ func (p *planning) listOffers(pool Pool) {
 		switch m := p.machines[o.Name]; {
 		case p.listed.has[o.Name], p.vms[o.Name] != nil:
 		case m != nil && m.Pool == pool.Name && o.describes(m):
-			if hasNewLease := o.Approved && o.IsAtSite && o.hasPinsOf(m) && o.Address != "" && !m.HasJoined; !hasNewLease {
+			if !o.mayMove(m) {
 				o.Approved, o.Identity, o.At = m.Approved, m.Identity, m.At
 			}
 			p.listed.add(o.Entry)
@@ -23,6 +23,11 @@ func (p *planning) listOffers(pool Pool) {
 			p.listed.add(o.Entry)
 		}
 	}
+}
+
+// mayMove reports whether a machine gets the address of its offer.
+func (o Offer) mayMove(m *Machine) bool {
+	return o.Approved && o.IsAtSite && o.hasPinsOf(m) && o.Address != "" && !m.HasJoined
 }
 
 // describes reports whether an offer has the address or the pins of a machine.

@@ -93,7 +93,8 @@ func (h *Handover) checkTarget(ctx context.Context, source, inputs tree) error {
 		errs = append(errs, h.checkShared(ctx, shared))
 	}
 	for _, o := range source {
-		if site, _, _ := unstructured.NestedString(o.Object, "spec", "forProvider", "site"); o.GetKind() == v1alpha1.TalosClusterKind && site != "" {
+		site, _, _ := unstructured.NestedString(o.Object, "spec", "forProvider", "site")
+		if o.GetKind() == v1alpha1.TalosClusterKind && site != "" {
 			errs = append(errs, h.checkSite(ctx, v1alpha1.SiteName(site)))
 		}
 	}

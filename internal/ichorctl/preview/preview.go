@@ -143,7 +143,8 @@ func (f *Files) Compare(ctx context.Context, key types.NamespacedName, before Cl
 // describeOrder reports that the changes of a running cluster may wait for its predecessor.
 func (d *Diff) describeOrder(c *v1alpha1.TalosCluster) {
 	if c != nil && c.Spec.ForProvider.Rollout.After != nil && !d.IsNew && len(d.Changes) > 0 {
-		d.Notes = append(d.Notes, "Newer versions and shared patches wait until the cluster "+c.Spec.ForProvider.Rollout.After.Cluster+" has run them.")
+		after := c.Spec.ForProvider.Rollout.After.Cluster
+		d.Notes = append(d.Notes, "Newer versions and shared patches wait until the cluster "+after+" has run them.")
 	}
 }
 

@@ -35,7 +35,10 @@ var moveStories = []story{{
 		{words: "Give the machine its old address back", do: func(w *world, _ string) {
 			w.box("cp-1").Address = w.topology.Spec.ControlPlanes.Machines[0].Address
 		}},
-		{words: "correct spec.forProvider.address", do: func(w *world, _ string) { w.topology.Spec.ControlPlanes.Machines[0].Address = newLease }},
+		{
+			words: "correct spec.forProvider.address",
+			do:    func(w *world, _ string) { w.topology.Spec.ControlPlanes.Machines[0].Address = newLease },
+		},
 	},
 }}
 
@@ -109,4 +112,22 @@ func TestControlPlanesFromAnInventory(t *testing.T) {
 	if len(w.Members) != 3 || w.box("b").Active != nil {
 		t.Errorf("etcd has %d members after the replacement", len(w.Members))
 	}
+}
+
+func TestResetIsVerifiedAtADiscoveredAddress(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	composing(1, func(s *topologyv1.TalosTopologySpec) { s.Pools[0].Machines[0].UUID = w.box("w-1").UUID }, "cp-1")(w)
+	b := w.box("w-1")
+	b.MaintenanceAddress = newLease
+	w.removals("w-1")
+	w.await("w-1 is reset", func(*world) bool { return b.Stage == maintenance })
+	if w.turn(); gone(firstWorker)(w) {
+		t.Fatal("the removal has ended without a response")
+	}
+	inventory := scanning()
+	inventory.Spec.Machines = []v1alpha1.InventoryMachine{{Name: "a", UUID: b.UUID, Approved: true}}
+	inventory.Status.Scan.Machines = []v1alpha1.DiscoveredMachine{{Name: "a", Address: newLease, UUID: b.UUID}}
+	w.must(w.Create(t.Context(), inventory))
+	w.await("w-1 is removed", gone(firstWorker))
 }

@@ -38,7 +38,7 @@ func (m *Machine) reportNode() {
 	if info.SystemUUID == zeroUUID {
 		info.SystemUUID = ""
 	}
-	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: m.Address}}
+	node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: cmp.Or(m.NodeAddress, m.Address)}}
 	if err := c.Kube.Tracker().Update(nodes, node, ""); err != nil {
 		c.t.Error(err)
 	}

@@ -33,6 +33,7 @@ type Machine struct {
 	MaintenanceAddress  string // replaces Address in maintenance mode
 	// HardwareAddresses, if set, also make the kubelet keep the machine ID and the boot ID of its Node up to date.
 	HardwareAddresses  []string
+	NodeAddress        string // overrides the address that the kubelet reports
 	FirmwareUUID       string // the UUID that the kubelet reports, if META overrides it
 	Nodename           string // overrides the configured hostname
 	ControlPlane       bool   // overrides the configured role

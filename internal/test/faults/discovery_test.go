@@ -68,7 +68,10 @@ func testDiscovery(t *testing.T) {
 		for _, s := range inventory.Status.Machines {
 			got = append(got, fmt.Sprint(s.State, " ", s.Address))
 		}
-		return errors.Join(err, differs([]string{"Free " + w.box("twin-1").Address().String(), "Free " + w.box("twin-2").Address().String()}, got))
+		return errors.Join(
+			err,
+			differs([]string{"Free " + w.box("twin-1").Address().String(), "Free " + w.box("twin-2").Address().String()}, got),
+		)
 	})
 
 	for i, name := range []string{"twin-1", "twin-2"} {

@@ -133,7 +133,12 @@ func (w *world) declareSites() {
 	sites := &v1alpha1.ClusterProviderConfig{Name: "sites"}
 	sites.Spec.Credentials.Source, sites.Spec.Sites = xpv2.CredentialsSourceNone, []v1alpha1.Site{
 		{Name: near, Proxy: "socks5://127.0.0.1:1080", Namespaces: []string{"*"}},
-		{Name: far, Proxy: "http://192.0.2.2:8888", Namespaces: []string{namespace}, SecretRef: &xpv2.SecretReference{Namespace: namespace, Name: far}},
+		{
+			Name:       far,
+			Proxy:      "http://192.0.2.2:8888",
+			Namespaces: []string{namespace},
+			SecretRef:  &xpv2.SecretReference{Namespace: namespace, Name: far},
+		},
 	}
 	w.create(sites)
 	must(t, w.Patch(t.Context(), &v1alpha1.TalosCluster{Namespace: namespace, Name: clusterName},
@@ -143,10 +148,12 @@ func (w *world) declareSites() {
 	other := &v1alpha1.TalosCluster{Namespace: namespace, Name: far, Spec: v1alpha1.TalosClusterSpec{ForProvider: c.Spec.ForProvider}}
 	other.Spec.ForProvider.Site, other.Spec.ForProvider.ControlPlane.Count = far, 1
 	w.create(other)
-	w.create(&v1alpha1.TalosMachine{Namespace: namespace, Name: far, Spec: v1alpha1.TalosMachineSpec{ForProvider: v1alpha1.TalosMachineParameters{
-		ClusterRef: &v1alpha1.ClusterReference{Name: far}, Role: v1alpha1.RoleControlPlane, Approved: true, Site: far,
-		Address: w.box("cp-1").Address().String(), Install: v1alpha1.MachineInstall{Disk: "/dev/sda"},
-	}}})
+	w.create(
+		&v1alpha1.TalosMachine{Namespace: namespace, Name: far, Spec: v1alpha1.TalosMachineSpec{ForProvider: v1alpha1.TalosMachineParameters{
+			ClusterRef: &v1alpha1.ClusterReference{Name: far}, Role: v1alpha1.RoleControlPlane, Approved: true, Site: far,
+			Address: w.box("cp-1").Address().String(), Install: v1alpha1.MachineInstall{Disk: "/dev/sda"},
+		}}},
+	)
 }
 
 // serveFarSite runs one machine and Tinyproxy. The first byte of its input announces the link, and the end of the input stops it.

@@ -28,7 +28,7 @@ const apps = "default"
 // worker is the way out of a worker, past everything that can be in it.
 func worker(w *world) {
 	k, node := w.kubernetes(), hostname("w-1")
-	// The machine violates this policy, so the provider does not correct a wrong address by itself.
+	// The machine violates this policy, so the provider does not correct a wrong address automatically.
 	strict := &v1alpha1.ClusterProviderConfig{Name: "strict"}
 	strict.Spec.Credentials.Source = xpv2.CredentialsSourceNone
 	strict.Spec.MachinePolicy = &v1alpha1.MachinePolicy{RequiredPins: []v1alpha1.MachinePin{v1alpha1.PinMaintenanceFingerprint}}
