@@ -6,10 +6,12 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/crossplane/crossplane-runtime/v2/pkg/event"
 	"github.com/crossplane/crossplane-runtime/v2/pkg/meta"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/apis/phase"
@@ -26,6 +28,8 @@ const eventMoved event.Reason = "Moved"
 
 // maxCandidates limits the addresses that one reconcile tries, because each may take a dial timeout.
 const maxCandidates = 3
+
+const nodeTimeout = 5 * time.Second
 
 // followMove looks for a machine that was not reachable, and saves the address at which it is found. A try that has changed the address
 // must be reverted instead.
@@ -87,7 +91,7 @@ func (e *external) candidates(ctx context.Context, mg *v1alpha1.TalosMachine, di
 	if m, ok := f.Machine(idOf(mg)); ok && m.Role == facts.Worker {
 		e.cache.RefreshNode(mg.ClusterKey(), &m, mg)
 		node, _ := m.Node.Get()
-		for _, a := range node.Addresses {
+		for _, a := range slices.Concat(node.Addresses, e.leftoverAddresses(ctx, m)) {
 			if at, err := address.Parse(net.JoinHostPort(a, strconv.Itoa(int(current.Port())))); err == nil && at.IP().IsValid() {
 				all = append(all, at.String())
 			}
@@ -95,6 +99,25 @@ func (e *external) candidates(ctx context.Context, mg *v1alpha1.TalosMachine, di
 	}
 	all = slices.Compact(slices.DeleteFunc(all, func(at string) bool { return at == "" || address.Normalize(at) == current.String() }))
 	return all[:min(len(all), maxCandidates)]
+}
+
+// leftoverAddresses returns the addresses of a Node that may belong to a machine. Without a unique UUID, only the status proves that, and
+// it may be too new or lost.
+func (e *external) leftoverAddresses(ctx context.Context, m facts.Machine) (all []string) {
+	kube, err := e.clients.Kubernetes()
+	if err != nil || len(m.LeftoverNodes) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	defer cancel()
+	node, err := kube.CoreV1().Nodes().Get(ctx, m.LeftoverNodes[0], metav1.GetOptions{})
+	if err != nil {
+		return nil
+	}
+	for _, a := range node.Status.Addresses {
+		all = append(all, a.Address)
+	}
+	return all
 }
 
 // discoveredAddress returns where an inventory has found the machine, if an entry approves its pins without an address.

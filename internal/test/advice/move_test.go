@@ -131,3 +131,17 @@ func TestResetIsVerifiedAtADiscoveredAddress(t *testing.T) {
 	w.must(w.Create(t.Context(), inventory))
 	w.await("w-1 is removed", gone(firstWorker))
 }
+
+// TestMoveWithoutARecordedNode uses a pinned hardware address, so that the UUID does not identify the Node.
+func TestMoveWithoutARecordedNode(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	composing(1, func(*topologyv1.TalosTopologySpec) {}, "cp-1")(w)
+	w.reportAddresses()
+	b := w.box("w-1")
+	w.topology.Spec.Pools[0].Machines[0].HardwareAddress = b.HardwareAddresses[0]
+	b.Address = newLease
+	b.Boots++
+	w.Settle()
+	w.await("w-1 is followed", isAt(firstWorker, newLease))
+}

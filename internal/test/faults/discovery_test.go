@@ -84,7 +84,10 @@ func testDiscovery(t *testing.T) {
 	for _, name := range []string{"twin-1", "twin-2"} {
 		w.eventually(name+" is followed", func(ctx context.Context) error {
 			m, err := w.machine(ctx, name)
-			return errors.Join(err, differs(w.box(name).Address().String(), m.Address()))
+			if err = errors.Join(err, differs(w.box(name).Address().String(), m.Address())); err != nil {
+				return fmt.Errorf("%w. Its status is %+v", err, m.Status)
+			}
+			return nil
 		})
 	}
 	w.ready("twin-1", "twin-2")
