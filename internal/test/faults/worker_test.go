@@ -33,6 +33,7 @@ func worker(w *world) {
 	strict.Spec.Credentials.Source = xpv2.CredentialsSourceNone
 	strict.Spec.MachinePolicy = &v1alpha1.MachinePolicy{RequiredPins: []v1alpha1.MachinePin{v1alpha1.PinMaintenanceFingerprint}}
 	w.create(strict)
+	defer func() { must(w.t, w.Delete(context.Background(), strict)) }() // It would also refuse the machines of later subtests.
 	before := w.now()
 	untouched := func(w *world) { w.nothingSent(before) }
 	w.endure("w-1", []stage{
