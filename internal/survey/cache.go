@@ -213,7 +213,7 @@ func (c *Cache) buildEntry(
 	}
 	access, why := c.surveyor.openAccess(ctx, o)
 	if access == nil {
-		return newCacheEntry(now, o.disconnectedFacts(facts.Cache, why), nil, nil), nil
+		return newCacheEntry(now, o.disconnectedFacts(facts.Cache, facts.NoClients, why), nil, nil), nil
 	}
 	var queried []facts.Machine
 	for i := range o.machines {
@@ -228,7 +228,7 @@ func (c *Cache) buildEntry(
 		a.idle = a.isClusterIdle()
 	}
 	if why := proxyFailure(a.observed); why != "" {
-		return newCacheEntry(now, o.disconnectedFacts(facts.Cache, why), nil, nil), nil
+		return newCacheEntry(now, o.disconnectedFacts(facts.Cache, facts.ProxyDown, why), nil, nil), nil
 	}
 	f, err := c.surveyor.withHold(ctx, cluster, a.facts(ctx, o))
 	return newCacheEntry(now, f, a, access), err

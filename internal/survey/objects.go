@@ -221,10 +221,10 @@ func (o *objects) markChecksUnknown(why string) {
 }
 
 // disconnectedFacts returns the facts of a cluster whose machines cannot be queried.
-func (o *objects) disconnectedFacts(source facts.Source, why string) facts.Cluster {
+func (o *objects) disconnectedFacts(source facts.Source, outage facts.Outage, why string) facts.Cluster {
 	o.markUnknown(why)
 	f := o.facts(source)
-	f.Disconnected = true
+	f.Outage = outage
 	return f
 }
 

@@ -162,7 +162,7 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	}
 	access, why := s.openAccess(ctx, o)
 	if why = cmp.Or(why, o.siteProblem(target)); why != "" {
-		return o.disconnectedFacts(facts.Survey, why), nil
+		return o.disconnectedFacts(facts.Survey, facts.NoClients, why), nil
 	}
 	if o.pausedTopology, err = pausedTopology(ctx, s.reader, o.cluster); err != nil {
 		return facts.Cluster{}, err
@@ -178,7 +178,7 @@ func (s *Surveyor) Cluster(ctx context.Context, cluster types.NamespacedName, ta
 	doubtful := o.possibleNameConflicts(nodes, asked, target)
 	seen = append(seen, queryMachines(ctx, access, doubtful, facts.Survey)...)
 	if why := proxyFailure(seen); why != "" {
-		return o.disconnectedFacts(facts.Survey, why), nil
+		return o.disconnectedFacts(facts.Survey, facts.ProxyDown, why), nil
 	}
 	etcd := o.recordResponses(slices.Concat(asked, doubtful), seen)
 	if err := s.addClaimsOfLiveUUIDs(ctx, o); err != nil {

@@ -48,7 +48,7 @@ func (e *external) setTargetStatus(mg *v1alpha1.TalosMachine, f facts.Cluster) {
 	m, _ := f.Machine(idOf(mg))
 	live, reachable := m.Live.Get()
 	switch mismatch := checkUUID(mg, live.UUID); {
-	case f.Disconnected && mg.Spec.ForProvider.Site != "":
+	case f.Outage == facts.ProxyDown:
 		status.MarkStateUnknown(mg, reasons.ProxyFailed, conditions.Sentence(errors.New(m.Live.Why())))
 	case !reachable && mg.GetCondition(v1alpha1.TypeReachable).Status == corev1.ConditionFalse:
 		mg.Status.AtProvider.Stage = v1alpha1.StageUnknown // Reachable already reports the cause, with a more specific reason.

@@ -26,6 +26,18 @@ const (
 // MaxSnapshotAge is how long an etcd snapshot is considered current.
 const MaxSnapshotAge = time.Hour
 
+// An Outage is a failure between the provider and a cluster, which shows nothing about the machines.
+type Outage int
+
+// Outages of a cluster.
+const (
+	NoOutage Outage = iota
+	// NoClients means that the credentials or the site of the cluster are not usable.
+	NoClients
+	// ProxyDown means that the proxy of its site has failed.
+	ProxyDown
+)
+
 // A Cluster is the observed state of a cluster from one survey.
 type Cluster struct {
 	// Name is the name of the TalosCluster. It is used in messages.
@@ -42,8 +54,8 @@ type Cluster struct {
 	// Gone is true if the TalosCluster does not exist.
 	Gone bool
 
-	// Disconnected is true if the clients of the cluster could not be created, or its proxy has failed. No machine is then known.
-	Disconnected bool
+	// Outage is why the provider cannot query the cluster, if it cannot. No machine is then known.
+	Outage Outage
 
 	// Teardown is true while the TalosCluster is being deleted with permission, which tears down the whole cluster.
 	Teardown bool

@@ -99,7 +99,7 @@ func checkResult(f facts.Cluster, m facts.Machine, o Operation) string {
 	case live.Mode == facts.Maintenance && o.Down != step.Reset:
 		return m.Name + " restarted in maintenance mode: it lost its disk or booted from another medium. The same could happen to the " +
 			"next machine. Check the boot order of the machines"
-	case o.Down == step.Shutdown && !reachable && !turn.Acknowledged && !f.Disconnected:
+	case o.Down == step.Shutdown && !reachable && !turn.Acknowledged && f.Outage == facts.NoOutage:
 		return m.Name + " became unreachable before it confirmed the shutdown, so it may still be running. Check its console"
 	case !reachable || live.Mode != facts.Configured || !known || boot == turn.BootID:
 		return ""
@@ -320,7 +320,10 @@ func (h machineRun) handleUnreachable() step.Decision {
 	case h.startBootID == "":
 		return h.Wait(reasons.MachineUnreachable, "%s is unreachable (%s), so the operation cannot start on it. Bring it back online",
 			h.Machine.Name, h.Machine.Live.Why())
-	case h.o.Down == step.Shutdown && ((known && !node.Ready) || (h.isOnlyControlPlane() && !h.Cluster.Disconnected)):
+	case h.Cluster.Outage != facts.NoOutage:
+		return h.Wait(reasons.WaitingForReboot, "The provider cannot connect to the cluster of %s (%s). Correct the cause. Resumes "+
+			"automatically when the provider can connect", h.Machine.Name, h.Machine.Live.Why())
+	case h.o.Down == step.Shutdown && ((known && !node.Ready) || h.isOnlyControlPlane()):
 		return nil
 	case h.o.Down == step.Shutdown:
 		return h.Wait(reasons.WaitingForReboot, "%s is no longer reachable. Waiting until its Node is NotReady. If the Node stays Ready, "+

@@ -21,7 +21,7 @@ func (r removal) resetSentMessage() string {
 
 // waitUnreachable returns the wait for an unreachable machine that has or may have an etcd member.
 func (r removal) waitUnreachable() step.Decision {
-	if r.Machine.Disposable && r.Cluster.Disconnected {
+	if r.Machine.Disposable && r.Cluster.Outage != facts.NoOutage {
 		return r.waitUnverified()
 	}
 	orphan := ""
@@ -48,7 +48,7 @@ func (r removal) waitUnreachable() step.Decision {
 // canSkipWipe reports whether the removal can finish without proof that the disk is wiped. A disposable machine must at least have been
 // queried, because a failure to create the clients of the cluster makes every machine appear to be down.
 func (r removal) canSkipWipe() bool {
-	return guard.IsUnwipedAccepted(r.Machine) || (r.Machine.Disposable && !r.Cluster.Disconnected)
+	return guard.IsUnwipedAccepted(r.Machine) || (r.Machine.Disposable && r.Cluster.Outage == facts.NoOutage)
 }
 
 // canFinishUnwiped reports whether the removal of an unreachable machine can finish. No user confirms that a disposable machine is lost,
@@ -60,7 +60,7 @@ func (r removal) canFinishUnwiped() bool {
 
 // waitUnverified returns the wait for a disposable machine that may still be running.
 func (r removal) waitUnverified() step.Decision {
-	if r.Cluster.Disconnected {
+	if r.Cluster.Outage != facts.NoOutage {
 		return r.Wait(reasons.MachineUnreachable, "The provider cannot connect to the cluster of %s (%s). Correct the cause. Resumes "+
 			"automatically when the provider can connect", r.Machine.Name, r.Machine.Live.Why())
 	}
