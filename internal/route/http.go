@@ -44,7 +44,9 @@ func (r Route) connectHTTP(ctx context.Context, conn net.Conn, address string, d
 	switch code := response.StatusCode; {
 	case code/100 == 2:
 		return conn, nil
-	case code/100 == 5, code == http.StatusForbidden: // A rule for this target has the effect of a firewall.
+	case code == http.StatusForbidden:
+		return nil, errors.New(DenialPrefix + address)
+	case code/100 == 5:
 		return nil, fmt.Errorf("the proxy cannot reach %s: %w", address, status)
 	}
 	return nil, &ProxyError{r, status}

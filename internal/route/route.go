@@ -15,6 +15,9 @@ import (
 // FailurePrefix starts the text of each failure of a proxy. gRPC keeps only the text of an error.
 const FailurePrefix = "cannot use the proxy "
 
+// DenialPrefix starts the text of the error for a target that the rules of a proxy forbid. Such a rule has the effect of a firewall.
+const DenialPrefix = "the proxy does not allow "
+
 // maxDial limits a connection attempt whose context has no deadline.
 const maxDial = 30 * time.Second
 

@@ -65,7 +65,7 @@ func TestDial(t *testing.T) {
 		"SOCKS":             {"socks5", "open", socks("\x00")},
 		"SOCKSRefused":      {"socks5", "refused", socks("\x05")},
 		"SOCKSNoRoute":      {"socks5", "unreachable", socks("\x04")},
-		"SOCKSDenied":       {"socks5", "unreachable", socks("\x02")},
+		"SOCKSDenied":       {"socks5", "denied", socks("\x02")},
 		"SOCKSPassword":     {"socks5", "proxy", []string{methods, "\x05\x02", login, "\x01\x01"}},
 		"SOCKSSilentProxy":  {"socks5", "proxy", nil},
 		"SOCKSClosesFirst":  {"socks5", "proxy", []string{methods, "close"}},
@@ -73,7 +73,7 @@ func TestDial(t *testing.T) {
 		"SOCKSSilentTarget": {"socks5", "unreachable", []string{methods, "\x05\x00"}},
 		"HTTP":              {"http", "open", http("200")},
 		"HTTPNoRoute":       {"http", "unreachable", http("503")},
-		"HTTPDenied":        {"http", "unreachable", http("403")},
+		"HTTPDenied":        {"http", "denied", http("403")},
 		"HTTPPassword":      {"http", "proxy", http("407")},
 		"HTTPOtherProtocol": {"http", "proxy", []string{connect, "SSH-2.0-secret\r\n"}},
 		"HTTPSilentTarget":  {"http", "unreachable", nil},
@@ -111,6 +111,8 @@ func classify(t *testing.T, conn net.Conn, err error) string {
 		return "proxy"
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "refused"
+	case err != nil && strings.HasPrefix(err.Error(), DenialPrefix):
+		return "denied"
 	case err != nil:
 		return "unreachable"
 	}

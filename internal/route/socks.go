@@ -32,6 +32,8 @@ func (r Route) connectSOCKS(conn net.Conn, address string, deadline time.Time) (
 	switch reply, isReply := strings.CutPrefix(err.Error(), "unknown error "); {
 	case reply == "connection refused":
 		err = syscall.ECONNREFUSED
+	case reply == "connection not allowed by ruleset":
+		return nil, errors.New(DenialPrefix + address)
 	case isReply:
 		err = errors.New(reply)
 	case !greeting.hasResponded || !errors.Is(err, io.EOF): // Some proxies report an unreachable target by closing the connection.

@@ -7,12 +7,13 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/volume"
+	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/survey"
 )
 
 // trackKeptVolumes records the volumes that will survive the removal of each taken machine, and reserves a returned machine for their
 // cluster. The record follows an entry whose name or address is edited.
-func trackKeptVolumes(now, before []v1alpha1.InventoryMachineStatus, machines []v1alpha1.TalosMachine) {
+func trackKeptVolumes(listed []v1alpha1.InventoryMachine, now, before []v1alpha1.InventoryMachineStatus, machines []v1alpha1.TalosMachine) {
 	users := map[string]*v1alpha1.TalosMachine{}
 	for i := range machines {
 		users[machines[i].GetNamespace()+"/"+machines[i].GetName()] = &machines[i]
@@ -21,7 +22,7 @@ func trackKeptVolumes(now, before []v1alpha1.InventoryMachineStatus, machines []
 		s := &now[i]
 		was := previous(*s, now, before)
 		s.KeptVolumes, s.LastCluster = was.KeptVolumes, was.LastCluster
-		if m := users[s.TakenBy]; m != nil {
+		if m := users[s.TakenBy]; m != nil && mayDescribe(listed[i], m) {
 			recordUser(s, m)
 		}
 		if s.State == v1alpha1.InventoryFree && len(s.KeptVolumes) > 0 {
@@ -29,6 +30,13 @@ func trackKeptVolumes(now, before []v1alpha1.InventoryMachineStatus, machines []
 				"other clusters, wipe them, delete this entry, and then add it again", strings.Join(s.KeptVolumes, ", "), s.LastCluster)
 		}
 	}
+}
+
+// mayDescribe reports whether a TalosMachine has the pins of an entry. One that has only its address is an earlier holder of the lease.
+func mayDescribe(entry v1alpha1.InventoryMachine, m *v1alpha1.TalosMachine) bool {
+	c := identify.Claim(m)
+	return entry.UUID+entry.HardwareAddress == "" ||
+		entry.Identifies(v1alpha1.DiscoveredMachine{UUID: c.UUID, HardwareAddresses: append(slices.Clip(c.Observed), c.Pin)})
 }
 
 // recordUser updates the record from the volumes that a TalosMachine reports. A volume that its configuration no longer defines stays on

@@ -27,7 +27,7 @@ func TestKeptVolumes(t *testing.T) {
 			observe := func(s v1alpha1.InventoryMachineStatus) {
 				s.Address = "192.0.2.1"
 				now := []v1alpha1.InventoryMachineStatus{s}
-				trackKeptVolumes(now, status, []v1alpha1.TalosMachine{*m})
+				trackKeptVolumes([]v1alpha1.InventoryMachine{{}}, now, status, []v1alpha1.TalosMachine{*m})
 				status = now
 			}
 			for _, m.Status.AtProvider.Volumes = range tc.reports {
@@ -47,8 +47,11 @@ func TestReservationsSurviveSwappedLeases(t *testing.T) {
 		{Name: "x", Address: "192.0.2.1", KeptVolumes: []string{"data"}, LastCluster: "a"},
 		{Name: "y", Address: "192.0.2.2", KeptVolumes: []string{"data"}, LastCluster: "b"},
 	}
-	now := []v1alpha1.InventoryMachineStatus{{Name: "x", Address: "192.0.2.2"}, {Name: "y", Address: "192.0.2.1"}}
-	if trackKeptVolumes(now, before, nil); now[0].LastCluster != "a" || now[1].LastCluster != "b" {
+	holder := declared("w", "192.0.2.2", two)
+	holder.Status.AtProvider.Volumes = []v1alpha1.VolumeObservation{{Name: "u-data"}}
+	now := []v1alpha1.InventoryMachineStatus{{Name: "x", Address: "192.0.2.2", TakenBy: "other/w"}, {Name: "y", Address: "192.0.2.1"}}
+	trackKeptVolumes([]v1alpha1.InventoryMachine{{UUID: one}, {}}, now, before, []v1alpha1.TalosMachine{*holder})
+	if now[0].LastCluster != "a" || now[1].LastCluster != "b" {
 		t.Errorf("got %+v", now)
 	}
 }

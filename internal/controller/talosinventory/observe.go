@@ -48,7 +48,7 @@ func (r *reconciler) observe(ctx context.Context, inventory *v1alpha1.TalosInven
 	if err != nil {
 		return err
 	}
-	listed, claims := inventory.Spec.Machines, claimIndex{identify.Index(machines.Items...), inventory.GetNamespace(), inventory.Spec.Site}
+	listed, claims := inventory.Spec.Machines, newClaimIndex(inventory.GetNamespace(), inventory.Spec.Site, machines.Items...)
 	via, routeErr := connect.RouteTo(ctx, r.reader, claims.namespace, claims.site)
 	out := make([]v1alpha1.InventoryMachineStatus, len(listed))
 	var g errgroup.Group
@@ -78,7 +78,7 @@ func (r *reconciler) observe(ctx context.Context, inventory *v1alpha1.TalosInven
 	}
 	_ = g.Wait() // Query errors are reported in the state of each machine.
 	refuseDuplicates(out)
-	trackKeptVolumes(out, inventory.Status.Machines, machines.Items)
+	trackKeptVolumes(listed, out, inventory.Status.Machines, machines.Items)
 	inventory.Status.Machines, inventory.Status.New = out, newMachines(inventory, claims)
 	return ctx.Err()
 }
@@ -114,6 +114,19 @@ type claimIndex struct {
 
 	namespace string
 	site      v1alpha1.SiteName
+	// movedFrom has the TalosMachines of the namespace that have left the address in their spec, by that address.
+	movedFrom map[string]string
+}
+
+func newClaimIndex(namespace string, site v1alpha1.SiteName, machines ...v1alpha1.TalosMachine) claimIndex {
+	c := claimIndex{identify.Index(machines...), namespace, site, map[string]string{}}
+	for i := range machines {
+		m := &machines[i]
+		if p := &m.Spec.ForProvider; m.GetNamespace() == namespace && p.Site == site && m.Address() != p.Address {
+			c.movedFrom[address.Normalize(p.Address)] = namespace + "/" + m.GetName()
+		}
+	}
+	return c
 }
 
 // offer returns the claim of a machine in an inventory. Any argument may be empty.
@@ -121,8 +134,12 @@ func (c claimIndex) offer(at, uuid string, hardware ...string) identity.Claim {
 	return identity.Claim{Namespace: c.namespace, Address: identify.At(c.site, at), UUID: strings.ToLower(uuid), Observed: hardware}
 }
 
-// claimedBy returns the TalosMachine that claims the address or the pins of an entry, or an empty string.
+// claimedBy returns the TalosMachine that claims the address or the pins of an entry, or an empty string. An entry without pins stays
+// with a machine that has moved, because its approval would otherwise also cover the next holder of the address.
 func claimedBy(claims claimIndex, m v1alpha1.InventoryMachine) string {
+	if by := claims.movedFrom[address.Normalize(m.Address)]; by != "" && m.UUID+m.HardwareAddress == "" {
+		return by
+	}
 	hardware := strings.ToLower(m.HardwareAddress)
 	return cmp.Or(claims.ClaimedBy(claims.offer(m.Address, m.UUID, strings.Fields(hardware)...)), claims.PinnedBy(claims.namespace, hardware))
 }

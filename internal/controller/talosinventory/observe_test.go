@@ -28,11 +28,12 @@ type blank struct {
 	uuid, stage string
 	hardware    []string
 	fails       talos.Class
+	cause       string
 }
 
 func (b blank) Status(context.Context) (talos.Status, error) {
 	if b.fails != 0 {
-		return talos.Status{}, &talos.Error{Op: "ask", Address: "a", Class: b.fails, Err: errors.New("of that")}
+		return talos.Status{}, &talos.Error{Op: "ask", Address: "a", Class: b.fails, Err: errors.New(b.cause)}
 	}
 	if b.stage == "" {
 		b.stage = stageMaintenance
@@ -99,6 +100,8 @@ func TestObserveMachines(t *testing.T) {
 	first, second := []string{"00:00:5e:00:53:01"}, []string{"00:00:5e:00:53:02"}
 	pinned := declared("w", "192.0.2.9", one)
 	pinned.Spec.ForProvider.HardwareAddress = first[0]
+	moved := declared("w", "192.0.2.1", two)
+	moved.Namespace, moved.Status.AtProvider.Moved = "own", &v1alpha1.MachineMove{From: "192.0.2.1", To: "192.0.2.9"}
 	shared := map[string]blank{"192.0.2.1": {uuid: one, hardware: first}, "192.0.2.2": {uuid: one, hardware: second}}
 	type says struct {
 		State v1alpha1.InventoryState
@@ -125,6 +128,16 @@ func TestObserveMachines(t *testing.T) {
 			reason: "A machine of a cluster is none of ours to ask, however its address is written.",
 			listed: []v1alpha1.InventoryMachine{at("192.0.2.1:50000")}, objects: []client.Object{declared("w", "192.0.2.1", "")},
 			want: []says{{v1alpha1.InventoryTaken, "other/w"}},
+		},
+		"LeftByItsMachine": {
+			reason: "The approval of an address does not pass to its next holder.",
+			listed: []v1alpha1.InventoryMachine{at("192.0.2.1")}, answers: shared, objects: []client.Object{moved},
+			want: []says{{v1alpha1.InventoryTaken, "own/w"}},
+		},
+		"LeftToAPinnedMachine": {
+			reason: "The next holder of an address can have its own approval.",
+			listed: []v1alpha1.InventoryMachine{{Address: "192.0.2.1", UUID: one, Approved: true}}, answers: shared,
+			objects: []client.Object{moved}, want: []says{{State: v1alpha1.InventoryFree}},
 		},
 		"TakenByUUID": {
 			reason: "It has another address there.",

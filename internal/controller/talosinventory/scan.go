@@ -113,7 +113,7 @@ func (s *scanner) scan(ctx context.Context, inventory *v1alpha1.TalosInventory) 
 	stored, _ := s.limits.LoadOrStore(inventory.Spec.Site,
 		&siteLimits{rate.NewLimiter(scanRate, 1), semaphore.NewWeighted(maxScanConnections)})
 	limits, _ := stored.(*siteLimits)
-	found := make([]v1alpha1.DiscoveredMachine, len(addresses))
+	found, denials := make([]v1alpha1.DiscoveredMachine, len(addresses)), make([]string, len(addresses))
 	g, ctx := errgroup.WithContext(ctx)
 	for i, at := range addresses {
 		if limits.connections.Acquire(ctx, 1) != nil {
@@ -124,13 +124,16 @@ func (s *scanner) scan(ctx context.Context, inventory *v1alpha1.TalosInventory) 
 			if err = limits.attempts.Wait(ctx); err == nil {
 				found[i], err = discover(ctx, s.open(via, at), at)
 			}
+			if errors.Is(err, errDenied) {
+				denials[i], err = "Some addresses are not scanned: "+route.DenialPrefix+at+". Allow port 50000 of the ranges in the proxy", nil
+			}
 			return err
 		})
 	}
 	if err := g.Wait(); err != nil {
 		return result, err
 	}
-	if result.Machines, result.Problem = distinct(found), skipped; len(result.Machines) > maxDiscovered {
+	if result.Machines, result.Problem = distinct(found), cmp.Or(cmp.Or(denials...), skipped); len(result.Machines) > maxDiscovered {
 		result.Machines = result.Machines[:maxDiscovered]
 		result.Problem = fmt.Sprintf("Only the first %d machines are listed. Divide the ranges among several inventories", maxDiscovered)
 	}
@@ -168,13 +171,17 @@ func (s *scanner) addresses(ctx context.Context, inventory *v1alpha1.TalosInvent
 	}), skipped, nil
 }
 
-// discover returns the machine in maintenance mode at an address, or nothing. It fails only if the proxy does.
+var errDenied = errors.New("the proxy forbids the address")
+
+// discover returns the machine in maintenance mode at an address, or nothing. It fails only if the proxy fails, or forbids the address.
 func discover(ctx context.Context, api session, at string) (v1alpha1.DiscoveredMachine, error) {
 	defer api.Close()
 	var s v1alpha1.InventoryMachineStatus
 	switch stage, err := readIdentity(ctx, api, &s); {
 	case talos.ClassOf(err) == talos.ProxyFailed:
 		return v1alpha1.DiscoveredMachine{}, errors.New(talos.CauseOf(err))
+	case err != nil && strings.Contains(err.Error(), route.DenialPrefix):
+		return v1alpha1.DiscoveredMachine{}, errDenied
 	case err != nil || stage != stageMaintenance:
 		return v1alpha1.DiscoveredMachine{}, nil
 	}

@@ -3,6 +3,8 @@ package talosinventory
 import (
 	"context"
 	"fmt"
+	"net"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -18,7 +20,23 @@ import (
 
 func (blank) Close() {}
 
-func (blank) Links(context.Context) ([]talos.Link, error) { return nil, nil }
+// Links gives the address 192.0.2.1 to the last interface.
+func (b blank) Links(context.Context) ([]talos.Link, error) {
+	l := talos.Link{Addresses: []netip.Prefix{netip.MustParsePrefix("192.0.2.1/24")}}
+	for _, text := range b.hardware {
+		parsed, _ := net.ParseMAC(text)
+		l.Spec.PermanentAddr = []byte(parsed)
+	}
+	return []talos.Link{l}, nil
+}
+
+func TestDiscoverListsTheConnectedInterfaceFirst(t *testing.T) {
+	const spare, connected = "00:00:5e:00:53:01", "00:00:5e:00:53:02"
+	got, err := discover(t.Context(), blank{uuid: one, hardware: []string{spare, connected}}, "192.0.2.1")
+	if diff := cmp.Diff([]string{connected, spare}, got.HardwareAddresses); err != nil || diff != "" {
+		t.Errorf("error %v; -want, +got:\n%s", err, diff)
+	}
+}
 
 func TestScan(t *testing.T) {
 	first, second, third := []string{"00:00:5e:00:53:01"}, []string{"00:00:5e:00:53:02"}, []string{"00:00:5e:00:53:03"}
@@ -69,6 +87,8 @@ func TestScan(t *testing.T) {
 	}
 	machines["192.0.2.2"], machines["192.0.2.6"] = machines["192.0.2.6"], machines["192.0.2.2"]
 	check("192.0.2.8", "3 found, 1 new", "Free 192.0.2.6", "Unreachable", "Unreachable")
+	machines["192.0.2.7"] = blank{fails: talos.Unreachable, cause: route.DenialPrefix}
+	check("does not allow 192.0.2.7", "3 found, 1 new", "Free 192.0.2.6", "Unreachable", "Unreachable")
 	machines["192.0.2.1"] = blank{fails: talos.ProxyFailed}
 	check("The scan has failed", "3 found, 1 new", "Free 192.0.2.6", "Unreachable", "Unreachable")
 }

@@ -23,7 +23,6 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/controller/wiring"
-	"github.com/maesh/provider-ichor/internal/identify"
 	"github.com/maesh/provider-ichor/internal/kube/ratelimit"
 	"github.com/maesh/provider-ichor/internal/route"
 )
@@ -129,11 +128,10 @@ func (r *reconciler) inventoriesForMachine(ctx context.Context, o client.Object)
 	if err := r.kube.List(ctx, l); err != nil || !ok {
 		return nil // The next poll detects the change.
 	}
-	index := identify.Index(*m)
 	var requests []reconcile.Request
 	for i := range l.Items {
 		inventory := &l.Items[i]
-		claims := claimIndex{index, m.GetNamespace(), inventory.Spec.Site}
+		claims := newClaimIndex(m.GetNamespace(), inventory.Spec.Site, *m)
 		if slices.ContainsFunc(
 			inventory.Spec.Machines,
 			func(e v1alpha1.InventoryMachine) bool { return claimedBy(claims, e) != "" },
