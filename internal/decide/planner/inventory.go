@@ -7,8 +7,8 @@ import (
 // listOffers adds inventory machines to the list of a pool: those that the pool already uses, and those that it can use.
 //
 // An approval is copied from an approved entry only when the machine is allocated. After that, the approved identity is read from the
-// TalosMachine, so that editing the entry cannot transfer the approval to another machine. Only a pinned machine that has not joined yet
-// gets the new address of its entry.
+// TalosMachine, so that editing the entry cannot transfer the approval to another machine. Only a pinned machine that has no configuration
+// yet gets the new address of its entry.
 func (p *planning) listOffers(pool Pool) {
 	for _, o := range pool.Offers {
 		isUsed := len(p.machinesAt[o.At]) > 0 || p.listed.at[o.At] != "" // The inventory status may not reflect that yet.
@@ -27,7 +27,7 @@ func (p *planning) listOffers(pool Pool) {
 
 // mayMove reports whether a machine gets the address of its offer.
 func (o Offer) mayMove(m *Machine) bool {
-	return o.Approved && o.IsAtSite && o.hasPinsOf(m) && o.Address != "" && !m.HasJoined
+	return o.Approved && o.IsAtSite && o.hasPinsOf(m) && o.Address != "" && !m.IsBound
 }
 
 // describes reports whether an offer has the address or the pins of a machine.

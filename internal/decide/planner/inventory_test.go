@@ -28,10 +28,10 @@ func addressesOf(r Result) string {
 	return strings.Join(all, " ")
 }
 
-func TestOnlyUnjoinedMachinesGetTheLeaseOfTheirEntry(t *testing.T) {
+func TestOnlyUnconfiguredMachinesGetTheLeaseOfTheirEntry(t *testing.T) {
 	pool := Pool{Name: "a", Replicas: 1, Inventory: "rack", Offers: []Offer{offerOf(pinnedEntry("a-1", "a", "new"))}}
-	for want, hasJoined := range map[string]bool{"new": false, "old": true} {
-		r := Plan(running(pool, Machine{Entry: pinnedEntry("a-1", "a", "old"), Referenced: true, HasJoined: hasJoined}))
+	for want, isBound := range map[string]bool{"new": false, "old": true} {
+		r := Plan(running(pool, Machine{Entry: pinnedEntry("a-1", "a", "old"), Referenced: true, IsBound: isBound}))
 		if got := addressesOf(r); got != want || len(r.Kept) > 0 {
 			t.Errorf("got %q and the kept machines %q, want %q", got, r.Kept, want)
 		}
@@ -46,6 +46,16 @@ func TestControlPlanesAreTakenTogether(t *testing.T) {
 		if got := addressesOf(r); got != want || strings.Contains(fmt.Sprint(r.Short), "spec.controlPlanes.count") != (want == "1") {
 			t.Errorf("with %d machines: got %q and the shortage %q, want %q", i+1, got, r.Short, want)
 		}
+	}
+}
+
+func TestControlPlanesAreReplacedOneByOne(t *testing.T) {
+	o := running(Pool{Replicas: 3, Inventory: "rack", Offers: []Offer{offerOf(pinnedEntry("cp-4", "", "4"))}})
+	for i := range 3 {
+		o.Machines = append(o.Machines, Machine{Entry: pinnedEntry(fmt.Sprint("cp-", i+1), "", fmt.Sprint(i+1)), Referenced: true})
+	}
+	if o.Removals = []string{"cp-1", "cp-2"}; !strings.Contains(addressesOf(Plan(o)), "4") {
+		t.Errorf("the free machine was not taken: %q", addressesOf(Plan(o)))
 	}
 }
 

@@ -229,6 +229,8 @@ type Machine struct {
 	WasNamed bool
 	// Joined is true if the machine is ready, or joined earlier and is now unreachable. HasJoined is true if it has ever been a member.
 	Joined, HasJoined bool
+	// IsBound is true if the machine was configured or adopted.
+	IsBound bool
 	// NodeNotReadySince is zero unless its Node is known to be NotReady.
 	NodeNotReadySince time.Time
 	// HasVM is true for a machine from a class. PinnedUUID may be empty.

@@ -31,9 +31,12 @@ func (p *planning) applyReplicas() {
 func (p *planning) selectMachines(pool Pool) (taken, surplus []string) {
 	var running []*Machine
 	var free []string
+	leaving := 0
 	for _, l := range p.candidates(pool) {
 		switch m := p.machines[l.Name]; {
-		case p.isRequested[l.Name], m != nil && m.Deleting:
+		case m != nil && (p.isRequested[l.Name] || m.Deleting):
+			leaving++
+		case p.isRequested[l.Name]:
 		case m != nil && m.looksDropped():
 			surplus = append(surplus, l.Name) // The machine was just dropped.
 		case m != nil:
@@ -56,7 +59,8 @@ func (p *planning) selectMachines(pool Pool) (taken, surplus []string) {
 		surplus = append(surplus, m.Name)
 	}
 	vacant := max(n-len(taken)-p.countUnlisted(pool), 0)
-	if pool.Name == "" && len(free) < vacant { // An even number of control planes would block other work indefinitely.
+	// Control planes are added together, because an even number would block other work indefinitely. A replacement keeps the number.
+	if pool.Name == "" && max(len(free), leaving) < vacant {
 		return taken, surplus
 	}
 	return append(taken, free[:min(vacant, len(free))]...), surplus

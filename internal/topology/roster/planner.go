@@ -161,6 +161,7 @@ func Observe(name string, o *v1alpha1.TalosMachine) planner.Machine {
 	isAbsent := p.OutOfService || m.Reachable.Status == string(corev1.ConditionFalse) || m.Reachable.Reason == reasons.ProxyFailed
 	m.Joined = m.Ready.True() || (isAbsent && o.Status.AtProvider.NodeName != "")
 	m.HasJoined = m.Joined || annotations[v1alpha1.AnnotationJoined] != ""
+	m.IsBound = m.HasJoined || meta.GetExternalName(o) != ""
 	for key := range annotations {
 		m.Held = m.Held || strings.HasPrefix(key, v1alpha1.AnnotationHoldPrefix)
 	}
