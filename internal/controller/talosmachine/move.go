@@ -14,7 +14,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/maesh/provider-ichor/apis/phase"
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/decide/identity"
@@ -37,8 +36,7 @@ func (e *external) followMove(ctx context.Context, mg *v1alpha1.TalosMachine) er
 	if mg.Address() == mg.Spec.ForProvider.Address {
 		mg.Status.AtProvider.Moved = nil // It must not take effect again after a revert of the spec.
 	}
-	record, _ := mg.ChangeRecord() // The observation reports an unreadable record.
-	if e.clients == nil || !mg.Spec.ForProvider.Approved || meta.GetExternalName(mg) == "" || record.Phase() == phase.Tried ||
+	if e.clients == nil || !mg.Spec.ForProvider.Approved || meta.GetExternalName(mg) == "" || e.drift.MayBeTrying(mg) ||
 		mg.GetCondition(v1alpha1.TypeReachable).Status != corev1.ConditionFalse {
 		return nil
 	}

@@ -68,7 +68,7 @@ const (
 // nothing, so it needs an approval that covers any address. Until its first configuration, its topology corrects the spec instead.
 func (p Pins) Follows(s Sighting, role facts.Role, lead Lead) bool {
 	switch {
-	case !p.IsBound, p.Check(s) != nil, !s.Hardware.IsKnown(), len(p.Recorded) > 0 && p.isLookalike(s):
+	case !p.IsBound, p.Check(s) != nil, !s.Hardware.IsKnown(), len(p.Recorded) > 0 && p.hasOtherHardware(s):
 		return false
 	case s.IsInMaintenance:
 		return lead != ByNode
@@ -95,8 +95,12 @@ func (p Pins) NextPin(s Sighting) (address string, onlyIfShared bool) {
 
 // isLookalike reports whether a machine in maintenance mode has the pinned UUID, but none of the recorded hardware addresses.
 func (p Pins) isLookalike(s Sighting) bool {
+	return s.IsInMaintenance && p.hasOtherHardware(s)
+}
+
+func (p Pins) hasOtherHardware(s Sighting) bool {
 	addresses, _ := s.Hardware.Get()
-	return s.IsInMaintenance && s.Qualified == p.UUID && len(addresses) > 0 && !intersects(addresses, p.Recorded)
+	return s.Qualified == p.UUID && len(addresses) > 0 && !intersects(addresses, p.Recorded)
 }
 
 // A Membership is the cluster, role and hostname in a configuration or in a spec. ClusterID is empty if the PKI is unknown.

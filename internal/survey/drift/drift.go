@@ -153,15 +153,25 @@ func (d *Detector) Forget(machine types.UID) {
 	d.monitored.Delete(machine)
 }
 
-// NoteOutcome records a decision at the end of a try. An outcome has observed machines only if the provider has reached its API server.
-// A site must also have responded, because a proxy whose tunnel is down reports each machine as unreachable.
+// NoteOutcome records whether the last decision of a try could have confirmed it. An outcome has observed machines only if the provider has
+// reached its API server. A site must also have responded, because a proxy whose tunnel is down reports each machine as unreachable.
 func (d *Detector) NoteOutcome(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	hasContact := slices.ContainsFunc(o.Observed.Machines, func(m facts.Machine) bool {
 		return mg.Spec.ForProvider.Site == "" || m.Live.IsKnown() || m.Node.IsKnown()
 	})
-	if r, err := mg.ChangeRecord(); err == nil && hasContact && d.timing(mg, r, v1alpha1.MachineDrain{}).IsEnding() {
+	switch r, err := mg.ChangeRecord(); {
+	case err != nil || !d.timing(mg, r, v1alpha1.MachineDrain{}).IsEnding():
+	case hasContact:
 		d.monitored.Store(mg.GetUID(), r.At.Unix())
+	default:
+		d.monitored.Delete(mg.GetUID())
 	}
+}
+
+// MayBeTrying reports whether Talos may still revert a try of the machine.
+func (d *Detector) MayBeTrying(mg *v1alpha1.TalosMachine) bool {
+	r, _ := mg.ChangeRecord() // The observation reports an unreadable record.
+	return r.Phase() == phase.Tried && d.timing(mg, r, v1alpha1.MachineDrain{}).MayRevert()
 }
 
 // LastChange returns only the state of the recorded change, for a machine that is unreachable. A reverted change does not count after a

@@ -14,6 +14,7 @@ const newLease = "192.0.2.99"
 func (w *world) reportAddresses() {
 	for i, b := range w.Machines {
 		b.HardwareAddresses = []string{"00:00:5e:00:53:0" + string(rune('1'+i))}
+		b.Boots++ // The provider reads them once for each boot.
 	}
 	w.turn()
 	w.turn()
@@ -70,6 +71,7 @@ func TestMoveNeedsProof(t *testing.T) {
 	for name, change := range map[string]func(*world, *box){
 		"OtherCluster": func(_ *world, b *box) { b.Foreign = true },
 		"OtherUUID":    func(_ *world, b *box) { b.FirmwareUUID, b.UUID = b.UUID, "4c4c4544-0044-4a10-8030-b9c04f303799" },
+		"Clone":        func(_ *world, b *box) { b.HardwareAddresses, b.Boots = []string{"00:00:5e:00:53:99"}, b.Boots+1 },
 		"Blank":        func(w *world, _ *box) { w.turn(); w.wipe("w-1") },
 		"Policy": func(w *world, _ *box) {
 			c := &v1alpha1.ClusterProviderConfig{Name: "policy"}
@@ -144,4 +146,38 @@ func TestMoveWithoutARecordedNode(t *testing.T) {
 	b.Boots++
 	w.Settle()
 	w.await("w-1 is followed", isAt(firstWorker, newLease))
+}
+
+func TestRemovalSparesTheNextHolderOfAnAddress(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	composing(1, func(s *topologyv1.TalosTopologySpec) {
+		s.Pools[0].Machines = append(s.Pools[0].Machines, w.listed("w-2"))
+	}, "cp-1")(w)
+	w.await("w-2 has joined", ready(cluster+"-w-2"))
+	w.reportAddresses()
+	dead, next := w.box("w-1"), w.box("w-2")
+	next.Address, dead.Address = dead.Address, newLease
+	w.losePower(dead)
+	w.await("w-2 is followed", isAt(cluster+"-w-2", next.Address))
+	w.removals("w-1")
+	told := condition(firstWorker, v1alpha1.TypeRemovable)
+	w.await("the removal names a next step", func(w *world) bool { return toldAnnotation.MatchString(told(w)) })
+	w.annotateAsTold(w.machine(firstWorker), told(w))
+	w.await("w-1 is removed", gone(firstWorker))
+	if next.Active == nil || !ready(cluster+"-w-2")(w) {
+		t.Error("the removal has changed the wrong machine")
+	}
+}
+
+func TestMoveDuringATry(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	composing(1, func(*topologyv1.TalosTopologySpec) {}, "cp-1")(w)
+	w.reportAddresses()
+	b := w.box("w-1")
+	w.patchTopology()
+	w.await("w-1 tries the change", func(*world) bool { return b.IsTrying() })
+	b.Address = newLease
+	w.await("w-1 is followed", func(w *world) bool { return w.machine(firstWorker).Address() == newLease })
 }

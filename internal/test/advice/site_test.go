@@ -151,6 +151,30 @@ func TestOutageOfASiteFailsNoChange(t *testing.T) {
 	}
 }
 
+// TestLateOutageFailsNoChange ends the tunnel in the last third of a try, while the machine is not healthy yet.
+func TestLateOutageFailsNoChange(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	atSite(w)
+	w.patchTopology()
+	b := w.box("cp-1")
+	w.await("cp-1 tries the change", func(*world) bool { return b.IsTrying() })
+	b.Unready = true
+	for began := w.clock.Now(); w.clock.Since(began) < 210*time.Second; {
+		w.turn()
+	}
+	if !b.IsTrying() {
+		t.Fatal("the try has ended before the outage")
+	}
+	w.failAll(talos.ProxyFailed)
+	for began := w.clock.Now(); w.clock.Since(began) < 10*time.Minute; {
+		w.turn()
+	}
+	w.failAll(0)
+	b.Unready = false
+	w.await("the change is complete", func(w *world) bool { return w.isPatched("w-1") })
+}
+
 // TestFailedProxyMakesNoMachineDead loses only the connection to the worker, as a proxy that restarts during a survey does.
 func TestFailedProxyMakesNoMachineDead(t *testing.T) {
 	t.Parallel()
