@@ -298,7 +298,8 @@ func startPromotion(ctx context.Context, k client.Client, o client.Object) error
 	if !ok || c.GetAnnotations()[v1alpha1.AnnotationPromote] == "" {
 		return nil
 	}
-	if c.Status.AtProvider.Promotion = (v1alpha1.PromotionObservation{}); c.GetAnnotations()[v1alpha1.AnnotationPromote] == "outdated" {
+	c.Status.AtProvider.Promotion = v1alpha1.PromotionObservation{Release: "promoted"}
+	if c.GetAnnotations()[v1alpha1.AnnotationPromote] == "outdated" {
 		c.Status.AtProvider.Promotion = v1alpha1.PromotionObservation{Pending: "current", Change: "Talos v1.14.2"}
 	}
 	return k.Status().Update(ctx, c)

@@ -2,6 +2,7 @@ package ichorctl
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -49,14 +50,17 @@ func (c *Call) promote(ctx context.Context, o *v1alpha1.TalosCluster) error {
 	}
 	err = wait.PollUntilContextTimeout(ctx, promoteInterval, promotePatience, true, func(ctx context.Context) (bool, error) {
 		err := c.kube.Get(ctx, client.ObjectKeyFromObject(o), o)
-		return o.Status.AtProvider.Promotion.Pending != waiting.Pending, err
+		now := o.Status.AtProvider.Promotion // An error in the provider also clears the waiting change, but records no release.
+		return now.Pending != waiting.Pending && (now.Pending != "" || now.Release != waiting.Release), err
 	})
 	switch now := o.Status.AtProvider.Promotion; {
 	case err != nil:
 		return fmt.Errorf("the provider has not confirmed the request for %s, which stays in effect: %w. Check: %s status",
 			c.clusterName(o), err, c.Name)
-	case now.Pending != "":
-		return fmt.Errorf("another change of %s waits now: %s. To skip its wait, run the command again", c.clusterName(o), now.Change)
+	case now.Pending != "": // The request must not apply if the spec returns to its change.
+		return errors.Join(
+			fmt.Errorf("another change of %s waits now: %s. To skip its wait, run the command again", c.clusterName(o), now.Change),
+			c.patchWithRetry(ctx, o, func() error { meta.RemoveAnnotations(o, v1alpha1.AnnotationPromote); return nil }))
 	}
 	fmt.Fprintf(c.Out, "%s gets this change without a wait: %s\n", c.clusterName(o), waiting.Change)
 	return nil

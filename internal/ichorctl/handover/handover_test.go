@@ -148,6 +148,9 @@ func TestRefusals(t *testing.T) {
 			"{apiVersion: a/v1, kind: VM, metadata: {name: vm, namespace: a}, spec: " + vm + "}"
 	}
 	class := "{" + group + "kind: TalosMachineClass, metadata: {name: c}, spec: {a: other}}"
+	withSite := strings.Replace(original, "{configPatches:", "{site: shop, configPatches:", 1)
+	withMove := strings.Replace(original, "{name: prod}}}",
+		"{name: prod}, role: controlplane, address: 192.0.2.1}}, status: {atProvider: {moved: {from: 192.0.2.1, to: 192.0.2.99}}}", 1)
 	for want, c := range map[string]struct{ source, target string }{
 		"neither management cluster":      {providerConfig, providerConfig},
 		"the same management cluster":     {original, original},
@@ -161,6 +164,8 @@ func TestRefusals(t *testing.T) {
 		"is paused or being deleted":             {strings.Replace(original, "{a: b}", "{crossplane.io/paused: 'true'}", 1), providerConfig},
 		"a rotation or a removal in progress":    {strings.Replace(original, "{a: b}", "{ichor.maesh.dev/rotation: a}", 1), providerConfig},
 		"VM a/vm has no spec.managementPolicies": {topology("{}"), providerConfig},
+		`defines site "shop"`:                    {withSite, providerConfig},
+		"address to 192.0.2.99":                  {withMove, providerConfig},
 		"could replace VMs":                      {topology("{managementPolicies: ['*']}"), class},
 	} {
 		budget := 0
