@@ -10,10 +10,12 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/tools/clientcmd"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lab/crossplane"
 	"github.com/maesh/provider-ichor/internal/test/lab/probe"
@@ -43,8 +45,13 @@ func (s *selfManaged) measureUp(ctx context.Context) error {
 	}
 	return s.withCrossplane(ctx, environment(Jobs), func() error {
 		ended, times := make(chan error, 1), map[string]time.Duration{}
-		go func() { _, err := s.shell(ctx, "ichorctl up -f prod.yaml --chart=chart --yes"); ended <- err }()
-		for last := time.Now(); ; {
+		go func() {
+			output, err := s.shell(ctx, "ichorctl up -f prod.yaml --chart=chart --yes")
+			s.sayf("%s", output)
+			ended <- err
+		}()
+		began, current := time.Now(), ""
+		for last := began; ; {
 			select {
 			case err := <-ended:
 				needed := times[forMachines] + times[forPods]
@@ -56,44 +63,60 @@ func (s *selfManaged) measureUp(ctx context.Context) error {
 				if err != nil {
 					return errors.Join(err, <-ended)
 				}
-				times[awaited], last = times[awaited]+now.Sub(last), now
+				if awaited != current {
+					s.sayf("        from %.1f s: %s\n", last.Sub(began).Seconds(), awaited)
+				}
+				current, times[awaited], last = awaited, times[awaited]+now.Sub(last), now
 			}
 		}
 	})
 }
 
-// awaited counts a wait for the bootstrap, and the provider's first observation of the cluster, against the product.
+// awaited returns what ichorctl up waits for. A machine that starts does not hide the installation or the provider's first observation.
 func (s *selfManaged) awaited(ctx context.Context) (string, error) {
+	if stage := s.installationStage(ctx); stage != "" {
+		return stage, nil
+	}
 	machines, err := s.lab.Fleet.Machines(ctx)
 	calls, callsErr := s.lab.Fleet.Changes(ctx, "", 0)
 	waiting := slices.DeleteFunc(slices.Clone(machines), func(m lab.Machine) bool { return m.Etcd != "Preparing" })
-	switch err = errors.Join(err, callsErr); {
-	case len(waiting) == 3 && probe.Count(calls, probe.CallBootstrap) == 0:
-	case slices.ContainsFunc(machines, func(m lab.Machine) bool { return !isSteady(m) }):
-		return forMachines, err
-	case len(calls) > 0 && s.awaitsPods(ctx):
-		return forPods, err
+	isBootstrapDue := len(waiting) == 3 && probe.Count(calls, probe.CallBootstrap) == 0
+	if len(calls) > 0 && !isBootstrapDue && slices.ContainsFunc(machines, func(m lab.Machine) bool { return !isSteady(m) }) {
+		return forMachines, errors.Join(err, callsErr)
 	}
-	return forProduct, err
+	return forProduct, errors.Join(err, callsErr)
 }
 
-// awaitsPods reports whether Crossplane has yet to serve its kinds, or to make a package healthy.
-func (s *selfManaged) awaitsPods(ctx context.Context) bool {
+// installationStage returns what the installation waits for. It is empty before the API server responds, and after the provider has
+// reached each machine.
+func (s *selfManaged) installationStage(ctx context.Context) string {
 	if s.kube == nil {
 		config, err := clientcmd.BuildConfigFromFlags("", s.lab.Kubeconfig)
 		if err != nil {
-			return false
+			return ""
 		}
 		config.QPS = -1
 		if s.kube, err = probe.Client(config); err != nil {
-			return false
+			return ""
 		}
 	}
-	if s.kube.Get(ctx, client.ObjectKey{Namespace: crossplane.Namespace, Name: "crossplane"}, &appsv1.Deployment{}) != nil {
-		return false
+	err := s.kube.Get(ctx, client.ObjectKey{Namespace: crossplane.Namespace, Name: "crossplane"}, &appsv1.Deployment{})
+	if kerrors.IsNotFound(err) {
+		return forProduct
+	} else if err != nil {
+		return ""
 	}
-	return slices.ContainsFunc([]string{"Provider", "Function", "Configuration"}, func(kind string) bool {
+	for _, kind := range []string{"Provider", "Function", "Configuration"} {
 		l := &unstructured.UnstructuredList{Object: map[string]any{"apiVersion": "pkg.crossplane.io/v1", "kind": kind + "List"}}
-		return s.kube.List(ctx, l) != nil || (len(l.Items) > 0 && wants(&l.Items[0], "Healthy", corev1.ConditionTrue) != nil)
-	})
+		if s.kube.List(ctx, l) != nil || (len(l.Items) > 0 && wants(&l.Items[0], "Healthy", corev1.ConditionTrue) != nil) {
+			return forPods
+		}
+	}
+	l := &v1alpha1.TalosMachineList{}
+	if s.kube.List(ctx, l) != nil || len(l.Items) < s.size || slices.ContainsFunc(l.Items, func(m v1alpha1.TalosMachine) bool {
+		return m.GetCondition(v1alpha1.TypeReachable).Status != corev1.ConditionTrue
+	}) {
+		return forProduct
+	}
+	return ""
 }
