@@ -52,7 +52,9 @@ spec:
                 timeoutSeconds: 5
               readinessProbe:
                 httpGet: {path: /readyz, port: 8081}
+                periodSeconds: 2
                 timeoutSeconds: 5
+                failureThreshold: 6
               resources:
                 requests: {cpu: 100m, memory: 128Mi}
                 limits: {memory: 512Mi}

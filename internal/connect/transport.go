@@ -14,9 +14,11 @@ import (
 // the error is replaced. Redirects are rejected too, because they could lead to a service without TLS and expose its response.
 type restrictedTransport struct{ next http.RoundTripper }
 
+// ErrUntrustedServer means that another server responds at the endpoint of a cluster.
+var ErrUntrustedServer = errors.New("the server at the endpoint is not the Kubernetes API of this cluster: its certificate was not " +
+	"issued by this cluster for this address")
+
 var (
-	errUntrustedServer = errors.New("the server at the endpoint is not the Kubernetes API of this cluster: its certificate was not issued " +
-		"by this cluster for this address")
 	errRedirect = errors.New("the server returned a redirect, which is not followed because a Kubernetes API server does not redirect")
 	errClosed   = errors.New("the endpoint closed the connection, as a load balancer does while it has no healthy Kubernetes API server")
 )
@@ -26,7 +28,7 @@ func (d restrictedTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 	res, err := d.send(r)
 	switch unverified := (*tls.CertificateVerificationError)(nil); {
 	case errors.As(err, &unverified) || (err != nil && strings.Contains(err.Error(), "tls: failed to parse certificate")):
-		return nil, errUntrustedServer
+		return nil, ErrUntrustedServer
 	case err != nil:
 		return nil, err
 	case res.StatusCode >= 300 && res.StatusCode < 400 && res.Header.Get("Location") != "":

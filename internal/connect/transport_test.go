@@ -46,7 +46,7 @@ func TestUntrustedServerResponsesAreNotQuoted(t *testing.T) {
 		"Stranger": {
 			reason: "the names in its certificate may be nobody's business",
 			roots:  x509.NewCertPool(),
-			want:   errUntrustedServer,
+			want:   ErrUntrustedServer,
 			never:  "Acme",
 		},
 		"Redirect": {

@@ -50,8 +50,12 @@ func (c *Call) newCredentialCommand(key credential) *cobra.Command {
 			} else {
 				data, err = c.getCredential(cmd.Context(), of, key, entry)
 			}
+			via := c.via
+			if cmd.Flags().Changed("name") || entry != "" { // The file is for another user, and the login would outlast it.
+				via = via.As("", "")
+			}
 			if err == nil {
-				data, err = c.withProxy(key, data)
+				data, err = withProxy(via, key, data)
 			}
 			if err != nil {
 				return err

@@ -5,13 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/rest"
 
 	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/ichorctl/adopt"
@@ -148,9 +146,7 @@ func (c *Call) machineAddresses(ctx context.Context, named string) ([]string, er
 	if named != "" {
 		return address.Range(named)
 	}
-	if !c.via.IsDirect() {
-		c.flags.WithWrapConfigFn(func(cfg *rest.Config) *rest.Config { cfg.Proxy = http.ProxyURL(c.via.URL()); return cfg })
-	}
+	c.flags.WithWrapConfigFn(c.overRoute)
 	kube, err := c.open()
 	if err != nil {
 		return nil, err

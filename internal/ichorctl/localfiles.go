@@ -179,7 +179,7 @@ func (c *Call) confirmLocal(ctx context.Context, l *localCluster, plan []string)
 }
 
 func (c *Call) writeKubeconfig(l *localCluster, data []byte) error {
-	data, err := c.withProxy(kubeconfig, data)
+	data, err := withProxy(c.via, kubeconfig, data)
 	if err != nil {
 		return err
 	}
@@ -196,7 +196,7 @@ func (c *Call) useCluster(l *localCluster) error {
 		return err
 	}
 	cacheDir := c.flags.CacheDir
-	c.flags, c.kube, c.all = genericclioptions.NewConfigFlags(true), nil, false
+	c.flags, c.kube, c.all = genericclioptions.NewConfigFlags(true).WithWrapConfigFn(c.overRoute), nil, false
 	c.flags.KubeConfig, c.flags.Namespace, c.flags.CacheDir = &l.flags.kubeconfig, new(l.Cluster.GetNamespace()), cacheDir
 	_, err = c.open()
 	return err

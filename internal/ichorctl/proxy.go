@@ -2,9 +2,13 @@ package ichorctl
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"net"
+	"net/http"
 	"os"
 
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/maesh/provider-ichor/internal/route"
@@ -25,20 +29,31 @@ func (c *Call) setRoute(flag string) (err error) {
 	return nil
 }
 
-// withProxy returns a credential that uses the proxy of this call.
-func (c *Call) withProxy(key credential, data []byte) ([]byte, error) {
+// overRoute makes a Kubernetes client use the proxy of this call. Its own support would verify an https proxy with the CA of the cluster.
+func (c *Call) overRoute(cfg *rest.Config) *rest.Config {
+	if !c.via.IsDirect() {
+		cfg.Proxy = http.ProxyURL(nil)
+		cfg.Dial = func(ctx context.Context, _, address string) (net.Conn, error) {
+			return c.via.Dial(ctx, address, talos.DefaultDialTimeout)
+		}
+	}
+	return cfg
+}
+
+// withProxy returns a credential that names a proxy.
+func withProxy(via route.Route, key credential, data []byte) ([]byte, error) {
 	switch {
-	case c.via.IsDirect():
+	case via.IsDirect():
 		return data, nil
 	case key == talosconfig:
-		return talos.TalosconfigVia(data, c.via.URL().String())
+		return talos.TalosconfigVia(data, via.URL().String())
 	}
 	config, err := clientcmd.Load(data)
 	if err != nil {
 		return nil, err
 	}
 	for _, cluster := range config.Clusters {
-		cluster.ProxyURL = c.via.URL().String()
+		cluster.ProxyURL = via.URL().String()
 	}
 	return clientcmd.Write(*config)
 }

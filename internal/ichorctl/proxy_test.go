@@ -16,7 +16,7 @@ func TestCredentialsNameTheProxy(t *testing.T) {
 		kubeconfig:  `{apiVersion: v1, kind: Config, clusters: [{name: a, cluster: {server: "https://192.0.2.10:6443"}}]}`,
 		talosconfig: `{context: a, contexts: {a: {endpoints: [192.0.2.10]}}}`,
 	} {
-		got, err := c.withProxy(key, []byte("---\n"+file))
+		got, err := withProxy(c.via, key, []byte("---\n"+file))
 		if err != nil || !strings.Contains(string(got), "proxy-url: "+proxy) || !strings.Contains(string(got), "192.0.2.10") {
 			t.Errorf("the %s is %s: %v", key, got, err)
 		}

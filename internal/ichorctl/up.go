@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
-	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
@@ -74,10 +73,16 @@ func (c *Call) up(ctx context.Context, l *localCluster, o installation.Options) 
 	if err != nil {
 		return err
 	}
-	if l.HasNewKeys || api.Ready(ctx) != nil || c.useCluster(l) != nil || !errors.Is(c.checkUnmanaged(ctx, l), errManagesItself) {
-		if err := c.create(ctx, l, o, machines, api); err != nil && !errors.Is(err, errManagesItself) {
-			return err
-		}
+	if !l.HasNewKeys && api.Ready(ctx) == nil && c.useCluster(l) == nil {
+		err = c.checkUnmanaged(ctx, l)
+	}
+	if !errors.Is(err, errManagesItself) {
+		err = c.create(ctx, l, o, machines, api)
+	}
+	if errors.Is(err, errManagesItself) {
+		l.Log.Set("files", "not applied, because the cluster already manages itself. To change it, use kubectl apply")
+	} else if err != nil {
+		return err
 	}
 	if err := c.waitFor(ctx, cluster.name+"/"+l.Cluster.GetName(), done, 0); err != nil {
 		return err
@@ -113,13 +118,15 @@ func (c *Call) checkUnmanaged(ctx context.Context, l *localCluster) error {
 	return progress.Retry(client.IgnoreNotFound(err))
 }
 
-// checkTakeover keeps a second provider out of a running cluster. The PKI Secret shows that an earlier run has passed this check.
+// checkTakeover keeps a second provider out of a running cluster. A PKI Secret that no provider has taken shows that an earlier run
+// has passed this check.
 func (c *Call) checkTakeover(ctx context.Context, l *localCluster, machines *workstation.Cluster) error {
 	if err := c.checkUnmanaged(ctx, l); err != nil {
 		return err
 	}
 	key := client.ObjectKey{Namespace: l.Cluster.GetNamespace(), Name: connect.PKISecretName(l.Cluster.GetName())}
-	if err := c.kube.Get(ctx, key, &corev1.Secret{}); !kerrors.IsNotFound(err) {
+	keys := &corev1.Secret{}
+	if err := client.IgnoreNotFound(c.kube.Get(ctx, key, keys)); err != nil || keys.Annotations[v1alpha1.AnnotationOffered] != "" {
 		return progress.Retry(err)
 	}
 	switch wasManaged, err := machines.WasManaged(ctx); {

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -17,10 +19,14 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/client-go/rest"
 	"k8s.io/utils/clock"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/decide/checkpoint"
 	"github.com/maesh/provider-ichor/internal/decide/facts"
 	"github.com/maesh/provider-ichor/internal/ichorctl/addonfile"
@@ -127,7 +133,16 @@ func TestUpAndRecover(t *testing.T) {
 	})
 	const up = "up --registry=packages.example.org/ichor --package-version=v1.0.0 --chart=chart --settle=0s "
 	edit := func(from, to string) string { return strings.Replace(topology, from, to, 1) }
+	foreign := httptest.NewUnstartedServer(http.NotFoundHandler())
+	_ = foreign.Listener.Close()
+	if foreign.Listener, err = (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.83.24.9:6443"); err != nil {
+		t.Fatal(err)
+	}
+	foreign.StartTLS()
+	defer foreign.Close()
 	for _, c := range []struct{ input, flags, want string }{
+		{edit("https://127.83.24.10", "https://127.83.24.9"), "-y -f -", "another server responds at the endpoint"},
+		{"", "-y -f prod.yaml --proxy=socks5://127.83.24.9:1080", "Check the proxy"},
 		{"no\n", "-f prod.yaml", "no changes were made"},
 		{edit("address: 127.83.24.13", "address: 127.83.24.99"), "-y -f -", "prod-cp-3 is unreachable"},
 		{edit("uuid: "+fleet.Machine("m2").UUID(), "uuid: 4c4c4544-0044-4a10-8030-b9c04f303720"), "-y -f -", "Correct its address or its uuid"},
@@ -234,6 +249,16 @@ func checkWasManaged(t *testing.T, otherID string) {
 		if got, err := machines.WasManaged(t.Context()); err != nil || got != (id != otherID) {
 			t.Errorf("with a checkpoint of the cluster %s, WasManaged() = %t, %v", id, got, err)
 		}
+	}
+	scheme := runtime.NewScheme()
+	keys, err := l.PKISecret()
+	if err = errors.Join(err, corev1.AddToScheme(scheme), v1alpha1.AddToScheme(scheme)); err != nil {
+		t.Fatal(err)
+	}
+	keys.Annotations = nil // A cluster that has moved to another provider keeps this Secret.
+	c.kube = fake.NewClientBuilder().WithScheme(scheme).WithObjects(keys).Build()
+	if err := c.checkTakeover(t.Context(), l, machines); err == nil || !strings.Contains(err.Error(), "a provider in another cluster") {
+		t.Errorf("with a leftover PKI Secret, checkTakeover() = %v", err)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -71,9 +70,6 @@ func (c *Call) openWorkload(ctx context.Context, of *v1alpha1.TalosCluster) (wor
 		Host: server.Server, Timeout: workloadTimeout, QPS: 50, Burst: 100,
 		CAData: server.CertificateAuthorityData, CertData: user.ClientCertificateData, KeyData: user.ClientKeyData,
 	}}
-	if !c.via.IsDirect() {
-		w.config.Proxy = http.ProxyURL(c.via.URL())
-	}
-	w.Interface, err = kubernetes.NewForConfig(w.config)
+	w.Interface, err = kubernetes.NewForConfig(c.overRoute(w.config))
 	return w, err
 }

@@ -135,7 +135,8 @@ func (c *Cluster) ensureCrossplane(ctx context.Context, found crossplane, o Opti
 		return fmt.Errorf("cannot install Crossplane: %w", err)
 	}
 	return c.log.Await(ctx, crossplaneName, func(ctx context.Context) error {
-		if why := c.explainDeployments(ctx, DefaultNamespace, crossplaneName); why != "" {
+		isOfChart := func(name string) bool { return name == crossplaneName || name == crossplaneName+"-rbac-manager" }
+		if why := c.explainDeployments(ctx, DefaultNamespace, isOfChart); why != "" {
 			return progress.Pending(why)
 		}
 		c.log.Set(crossplaneName, "ready")
@@ -194,14 +195,14 @@ func (c *Cluster) upgradeChart(ctx context.Context, config *action.Configuration
 	return err
 }
 
-// explainDeployments returns why a Deployment with a name prefix is not ready, or an empty string if all are.
-func (c *Cluster) explainDeployments(ctx context.Context, namespace, prefix string) string {
+// explainDeployments returns why one of the selected Deployments is not ready, or an empty string if all are.
+func (c *Cluster) explainDeployments(ctx context.Context, namespace string, isSelected func(name string) bool) string {
 	all, err := c.list(ctx, appsv1.SchemeGroupVersion.WithKind("Deployment"), client.InNamespace(namespace))
 	if err != nil {
 		return err.Error()
 	}
 	for i := range all {
-		if !strings.HasPrefix(all[i].GetName(), prefix) {
+		if !isSelected(all[i].GetName()) {
 			continue
 		}
 		if why := c.workloads.Explain(ctx, &all[i]); why != "" {

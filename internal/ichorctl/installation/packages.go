@@ -105,7 +105,8 @@ func (c *Cluster) checkPackage(ctx context.Context, o *unstructured.Unstructured
 		case is.ObservedGeneration < live.GetGeneration():
 			return progress.Pendingf("waiting for Crossplane to pull %s", referenceOf(o))
 		case is.Status != corev1.ConditionTrue:
-			return progress.Pending(cmp.Or(c.explainDeployments(ctx, namespace, o.GetName()), is.Message, "starting"))
+			isRuntime := func(name string) bool { return strings.HasPrefix(name, o.GetName()) }
+			return progress.Pending(cmp.Or(c.explainDeployments(ctx, namespace, isRuntime), is.Message, "starting"))
 		}
 	}
 	if p.Status.CurrentIdentifier != referenceOf(o) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/maesh/provider-ichor/apis/reasons"
 	"github.com/maesh/provider-ichor/internal/addon"
+	"github.com/maesh/provider-ichor/internal/connect"
 	"github.com/maesh/provider-ichor/internal/ichorctl/progress"
 )
 
@@ -21,6 +22,8 @@ type API struct {
 	kube      kubernetes.Interface
 	installer *addon.Installer
 	log       *progress.Log
+	// otherEndpoint is that of Options.
+	otherEndpoint string
 }
 
 // API returns the Kubernetes API without contacting it.
@@ -30,7 +33,7 @@ func (c *Cluster) API() (*API, error) {
 	if err := errors.Join(kubeErr, objectsErr); err != nil {
 		return nil, err
 	}
-	return &API{kube: kube, installer: addon.NewInstaller(kube, objects), log: c.Log}, nil
+	return &API{kube: kube, installer: addon.NewInstaller(kube, objects), log: c.Log, otherEndpoint: c.OtherEndpoint}, nil
 }
 
 // An Addon is an entry of addons with the objects of its source.
@@ -53,12 +56,30 @@ func (c *Cluster) Addons(ctx context.Context) (all []Addon, _ error) {
 
 // Ready returns a progress.Pending error unless the endpoint leads to a ready API server of this cluster.
 func (a *API) Ready(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	if a.kube.Discovery().RESTClient().Get().AbsPath("/readyz").MaxRetries(0).Do(ctx).Error() != nil {
-		return progress.Pending("waiting for an API server at the endpoint. If this persists, check the virtual IP or the load balancer")
+	const waiting = "waiting for an API server at the endpoint. "
+	switch err := a.probe(ctx, probeTimeout); {
+	case err == nil:
+		return nil
+	case a.otherEndpoint != "":
+		return progress.Pendingf(waiting+"Installed machines may still have %s. Set that endpoint again, or reset them", a.otherEndpoint)
+	case errors.Is(err, connect.ErrUntrustedServer):
+		return progress.Pending(waiting + "A server with another certificate responds there. Check the virtual IP or the load balancer")
 	}
-	return nil
+	return progress.Pending(waiting + "If this persists, check the virtual IP or the load balancer")
+}
+
+// checkEndpointIsFree refuses the endpoint of another cluster, because a second holder of a virtual IP would disrupt that cluster.
+func (c *Cluster) checkEndpointIsFree(ctx context.Context) error {
+	api, err := c.API()
+	if err == nil && errors.Is(api.probe(ctx, time.Second), connect.ErrUntrustedServer) {
+		return fmt.Errorf("another server responds at the endpoint %s. Use a free virtual IP, or direct the load balancer to these machines",
+			c.Cluster.Spec.ForProvider.Endpoint)
+	}
+	return err
+}
+
+func (a *API) probe(ctx context.Context, timeout time.Duration) error {
+	return a.kube.Discovery().RESTClient().Get().AbsPath("/readyz").MaxRetries(0).Timeout(timeout).Do(ctx).Error()
 }
 
 // InstallAddons installs the unfinished add-ons in order. A provider continues them from the state in the cluster.

@@ -39,6 +39,14 @@ func (c *Cluster) survey(ctx context.Context) (facts.Cluster, error) {
 	if err != nil || ctx.Err() != nil {
 		return f, errors.Join(err, ctx.Err())
 	}
+	if f.Outage == facts.ProxyDown { // It shows nothing about the machines.
+		cause := f.Machines[0].Live.Why() + ". Check the proxy"
+		if c.hasConnected {
+			return f, progress.Pending(cause)
+		}
+		return f, errors.New(cause)
+	}
+	c.hasConnected = true
 	var errs []error
 	for i := range f.Machines {
 		m := &f.Machines[i]

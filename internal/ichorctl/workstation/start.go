@@ -106,6 +106,8 @@ func (s *start) begin(ctx context.Context, f facts.Cluster) (err error) {
 		err = s.checkKeys(ctx, f.Machines)
 	} else if err = s.checkReachable(ctx, f.Machines, bootAdvice); err == nil && s.OtherEndpoint != "" {
 		err = fmt.Errorf("the keys belong to the cluster at %s. To get new ones, name a file that does not exist with --secrets", s.OtherEndpoint)
+	} else if err == nil {
+		err = s.checkEndpointIsFree(ctx)
 	}
 	s.hasBegun = err == nil
 	return err

@@ -68,6 +68,8 @@ type Cluster struct {
 	actor      *act.Actor
 
 	began time.Time
+	// hasConnected is true once the route to the machines has worked.
+	hasConnected bool
 	// sent has the time at which this run has configured a machine. hasLeft is true once it was seen outside of maintenance mode.
 	sent    map[facts.MachineID]time.Time
 	hasLeft map[facts.MachineID]bool
