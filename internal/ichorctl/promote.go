@@ -2,7 +2,6 @@ package ichorctl
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -55,12 +54,10 @@ func (c *Call) promote(ctx context.Context, o *v1alpha1.TalosCluster) error {
 	})
 	switch now := o.Status.AtProvider.Promotion; {
 	case err != nil:
-		return fmt.Errorf("the provider has not confirmed the request for %s, which stays in effect: %w. Check: %s status",
+		return fmt.Errorf("the provider has not confirmed the request for %s, which applies while its change waits: %w. Check: %s status",
 			c.clusterName(o), err, c.Name)
-	case now.Pending != "": // The request must not apply if the spec returns to its change.
-		return errors.Join(
-			fmt.Errorf("another change of %s waits now: %s. To skip its wait, run the command again", c.clusterName(o), now.Change),
-			c.patchWithRetry(ctx, o, func() error { meta.RemoveAnnotations(o, v1alpha1.AnnotationPromote); return nil }))
+	case now.Pending != "":
+		return fmt.Errorf("another change of %s waits now: %s. To skip its wait, run the command again", c.clusterName(o), now.Change)
 	}
 	fmt.Fprintf(c.Out, "%s gets this change without a wait: %s\n", c.clusterName(o), waiting.Change)
 	return nil

@@ -125,14 +125,15 @@ func (e *external) decidePromotion(
 func (e *external) releaseTask(ctx context.Context, c *v1alpha1.TalosCluster, d promotion.Decision, read requestedRelease) (task, error) {
 	text, _ := json.Marshal(d.Record) // The type has only strings and numbers.
 	storeCopies, err := e.copiesTask(ctx, c, d.Record.Release, read.contents)
-	if err != nil || (storeCopies == nil && string(text) == c.GetAnnotations()[v1alpha1.AnnotationRelease]) {
+	has := c.GetAnnotations()
+	if err != nil || (storeCopies == nil && string(text) == has[v1alpha1.AnnotationRelease] && has[v1alpha1.AnnotationPromote] == "") {
 		return nil, err
 	}
 	return func(ctx context.Context, c *v1alpha1.TalosCluster) (_ managed.ExternalUpdate, err error) {
 		if storeCopies != nil {
 			err = storeCopies(ctx)
 		}
-		if err == nil { // A request to skip a wait covers one change.
+		if err == nil { // A request to skip a wait covers one change, and expires if another one or none waits.
 			err = optimistic.Annotate(ctx, e.kube, c, map[string]string{v1alpha1.AnnotationRelease: string(text), v1alpha1.AnnotationPromote: ""})
 		}
 		if err != nil {

@@ -198,6 +198,19 @@ func TestOtherWorkDoesNotWaitForPromotion(t *testing.T) {
 	})
 }
 
+func TestRequestForAnotherChangeExpires(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	following(func(w *world) { w.sharePatch("1002") })(w)
+	w.await("the change waits", func(w *world) bool { return w.cluster().Status.AtProvider.Promotion.Pending != "" })
+	w.turn()
+	w.annotateCluster(v1alpha1.AnnotationPromote, "earlier")
+	w.await("the request has expired", func(w *world) bool { return w.cluster().GetAnnotations()[v1alpha1.AnnotationPromote] == "" })
+	if !w.has("1001", "cp-1", "w-1") {
+		t.Error("the request has promoted another change")
+	}
+}
+
 func TestEmptyPoolKeepsPromotedContent(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
