@@ -60,10 +60,10 @@ func (a *API) Ready(ctx context.Context) error {
 	switch err := a.probe(ctx, probeTimeout); {
 	case err == nil:
 		return nil
-	case a.otherEndpoint != "":
-		return progress.Pendingf(waiting+"Installed machines may still have %s. Set that endpoint again, or reset them", a.otherEndpoint)
 	case errors.Is(err, connect.ErrUntrustedServer):
 		return progress.Pending(waiting + "A server with another certificate responds there. Check the virtual IP or the load balancer")
+	case a.otherEndpoint != "":
+		return progress.Pendingf(waiting+"If this persists, check whether the machines still have the earlier endpoint %s", a.otherEndpoint)
 	}
 	return progress.Pending(waiting + "If this persists, check the virtual IP or the load balancer")
 }
