@@ -5,18 +5,23 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	xpv2 "github.com/crossplane/crossplane/apis/v2/core/v2"
 	"golang.org/x/mod/semver"
+	appsv1 "k8s.io/api/apps/v1"
+	authorizationv1 "k8s.io/api/authorization/v1"
 	corev1 "k8s.io/api/core/v1"
 	kerrors "k8s.io/apimachinery/pkg/api/errors"
 	apimeta "k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/maesh/provider-ichor/apis/v1alpha1"
 	"github.com/maesh/provider-ichor/internal/ichorctl/progress"
 	"github.com/maesh/provider-ichor/internal/kube/manifest"
 	"github.com/maesh/provider-ichor/internal/release"
@@ -94,6 +99,7 @@ func (c *Cluster) checkPackage(ctx context.Context, o *unstructured.Unstructured
 			xpv2.ConditionedStatus `json:",inline"`
 
 			CurrentIdentifier string `json:"currentIdentifier"`
+			CurrentRevision   string `json:"currentRevision"`
 		} `json:"status"`
 	}
 	live, err := c.get(ctx, o)
@@ -112,7 +118,36 @@ func (c *Cluster) checkPackage(ctx context.Context, o *unstructured.Unstructured
 	if p.Status.CurrentIdentifier != referenceOf(o) {
 		return progress.Pendingf("%s has %s instead of %s", manifest.Name(o), referenceOf(live), referenceOf(o))
 	}
+	if o.GetKind() == "Provider" {
+		return c.checkPermissions(ctx, namespace, p.Status.CurrentRevision)
+	}
 	return nil
+}
+
+// checkPermissions returns a progress.Pending error until the Deployment of the provider has its role. Crossplane reports a healthy
+// package before that, while the webhooks of the provider still refuse every topology.
+func (c *Cluster) checkPermissions(ctx context.Context, namespace, revision string) error {
+	l := &appsv1.DeploymentList{}
+	if err := c.Kube.List(ctx, l, client.InNamespace(namespace)); err != nil {
+		return progress.Retry(err)
+	}
+	i := slices.IndexFunc(l.Items, func(d appsv1.Deployment) bool {
+		owner := metav1.GetControllerOf(&d)
+		return owner != nil && owner.Name == revision
+	})
+	if i < 0 {
+		return progress.Pending("waiting for its Deployment")
+	}
+	d := &l.Items[i]
+	review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{
+		User:               "system:serviceaccount:" + d.Namespace + ":" + d.Spec.Template.Spec.ServiceAccountName,
+		Groups:             []string{"system:serviceaccounts", "system:serviceaccounts:" + d.Namespace},
+		ResourceAttributes: &authorizationv1.ResourceAttributes{Verb: "get", Group: v1alpha1.Group, Resource: "talosclusters"},
+	}}
+	if err := c.Kube.Create(ctx, review); err != nil || review.Status.Allowed {
+		return progress.Retry(err)
+	}
+	return progress.Pending("waiting for its permissions. Without the RBAC manager of Crossplane, bind clusterrole.yaml to its ServiceAccount")
 }
 
 // checkKinds returns a progress.Pending error until the API server serves the kinds.
