@@ -32,7 +32,7 @@ type Outage int
 // Outages of a cluster.
 const (
 	NoOutage Outage = iota
-	// NoClients means that the credentials or the site of the cluster are not usable.
+	// NoClients means that the provider cannot load the credentials or the proxy settings of the cluster.
 	NoClients
 	// ProxyDown means that the proxy of its site has failed.
 	ProxyDown

@@ -154,7 +154,8 @@ func (d *Detector) Forget(machine types.UID) {
 }
 
 // NoteOutcome records whether the last decision of a try could have confirmed it. An outcome has observed machines only if the provider has
-// reached its API server. A site must also have responded, because a proxy whose tunnel is down reports each machine as unreachable.
+// reached its API server. Behind a proxy, a machine or a Node must also be known, because a proxy whose tunnel is down reports each machine
+// as unreachable.
 func (d *Detector) NoteOutcome(mg *v1alpha1.TalosMachine, o step.Outcome) {
 	hasContact := slices.ContainsFunc(o.Observed.Machines, func(m facts.Machine) bool {
 		return mg.Spec.ForProvider.Site == "" || m.Live.IsKnown() || m.Node.IsKnown()

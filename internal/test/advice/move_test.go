@@ -20,6 +20,14 @@ func (w *world) reportAddresses() {
 	w.turn()
 }
 
+func (w *world) composeTwoWorkers() {
+	composing(1, func(s *topologyv1.TalosTopologySpec) {
+		s.Pools[0].Machines = append(s.Pools[0].Machines, w.listed("w-2"))
+	}, "cp-1")(w)
+	w.await("w-2 has joined", ready(cluster+"-w-2"))
+	w.reportAddresses()
+}
+
 func isAt(name, address string) func(*world) bool {
 	return func(w *world) bool { return ready(name)(w) && w.machine(name).Address() == address }
 }
@@ -46,11 +54,7 @@ var moveStories = []story{{
 func TestWorkersSwapTheirLeases(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	composing(1, func(s *topologyv1.TalosTopologySpec) {
-		s.Pools[0].Machines = append(s.Pools[0].Machines, w.listed("w-2"))
-	}, "cp-1")(w)
-	w.await("w-2 has joined", ready(cluster+"-w-2"))
-	w.reportAddresses()
+	w.composeTwoWorkers()
 	one, two := w.box("w-1"), w.box("w-2")
 	config := one.Active
 	one.Address, two.Address = two.Address, one.Address
@@ -151,11 +155,7 @@ func TestMoveWithoutARecordedNode(t *testing.T) {
 func TestRemovalSparesTheNextHolderOfAnAddress(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	composing(1, func(s *topologyv1.TalosTopologySpec) {
-		s.Pools[0].Machines = append(s.Pools[0].Machines, w.listed("w-2"))
-	}, "cp-1")(w)
-	w.await("w-2 has joined", ready(cluster+"-w-2"))
-	w.reportAddresses()
+	w.composeTwoWorkers()
 	dead, next := w.box("w-1"), w.box("w-2")
 	next.Address, dead.Address = dead.Address, newLease
 	w.losePower(dead)
