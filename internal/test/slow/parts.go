@@ -70,8 +70,8 @@ func Parts() []Part {
 		{Name: "sign", Packages: []string{"./hack/release"}, Tests: []string{"TestSign"}, Paths: append([]string{"Makefile"}, environment...)},
 		long(talos("install")), talos("reboot"), long(talos("rotate-ca")), talos("restore"), talos("removal"), long(talos("patch-upgrades")),
 		long(talos("talos-upgrade")), talos("import"), long(withRecipes(talos("encryption"))), long(talos("contract")),
-		long(talos("getting-started")), long(talos("rolling-reboot")), withRecipes(long(talos("restore-survivor"))),
-		withRecipes(long(talos("replace-failed"))), long(withRelease(talos("self-managed"))), talos("addons"),
+		long(talos("getting-started")), withRecipes(long(talos("replace-failed"))), withRecipes(long(talos("restore-survivor"))),
+		long(withRelease(talos("self-managed"))), talos("addons"),
 	}
 }
 

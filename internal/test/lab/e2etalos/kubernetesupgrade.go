@@ -21,11 +21,11 @@ const doubleWait = "PROVIDER_ICHOR_WAIT=30s"
 // kubernetesUpgrade returns the check of a Kubernetes patch upgrade.
 func (s *suite) kubernetesUpgrade(version string) probe.Check {
 	return probe.Check{
-		Name: "the API server and both kubelets run Kubernetes " + version + " after the upgrade",
+		Name: "the API server, the kubelet and kube-proxy run Kubernetes " + version + " after the upgrade",
 		Run: steps(
 			s.edit(func(p *v1alpha1.TalosClusterParameters) { p.Versions.Kubernetes = version }),
 			s.eventually(2*rolloutLimit, s.settled),
-			s.eventually(queryTimeout, s.runsKubernetes(version)),
+			s.eventually(queryTimeout, s.runsKubernetes(version)), s.eventually(bootLimit, s.runsProxy(version)),
 		),
 	}
 }
@@ -50,6 +50,18 @@ func (s *suite) runsKubernetes(want string) condition {
 		}
 		for _, node := range nodes.Items {
 			errs = append(errs, expect("the kubelet version of "+node.Name, node.Status.NodeInfo.KubeletVersion, want))
+		}
+		return errors.Join(errs...)
+	}
+}
+
+// runsProxy is met when all pods of kube-proxy are ready and have the image of a version.
+func (s *suite) runsProxy(want string) condition {
+	return func(ctx context.Context) error {
+		pods, err := s.pods(ctx, metav1.NamespaceSystem, "k8s-app=kube-proxy")
+		errs := []error{err, s.hasReadyDaemonSets(ctx)}
+		for _, pod := range pods {
+			errs = append(errs, probe.ContainsAll(pod.Spec.Containers[0].Image, ":"+want))
 		}
 		return errors.Join(errs...)
 	}

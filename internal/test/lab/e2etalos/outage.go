@@ -21,8 +21,6 @@ const (
 	movedEndpointLimit = 10 * time.Second
 	// lostEndpointLimit applies if its holder loses power. The lease lasts 60 seconds, and starts again if etcd elects another leader.
 	lostEndpointLimit = 100 * time.Second
-	// quorumLimit allows for one etcd election. The reboot of an emulated machine takes much longer.
-	quorumLimit = 20 * time.Second
 
 	attemptTimeout = 10 * time.Second
 )

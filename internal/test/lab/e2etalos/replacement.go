@@ -62,7 +62,7 @@ var replaceFailed = trio.booted(scenario{name: "replace-failed", checks: func(s 
 		{
 			Name: "the holder of the virtual IP loses power, and the replacement takes its place in etcd",
 			Run: steps(s.pollEndpoint(&polls), s.chooseHolder(&failed), func(context.Context) error { return failed.PowerOff() },
-				s.eventually(bootLimit, s.hasHolder), s.yielding(s.isSpare, replace)),
+				s.eventually(bootLimit, s.hasHolder), yielding(s.spare(), replace)),
 		},
 		{
 			Name: "the removal ends when the unwiped disk is accepted, and the cluster is healthy",

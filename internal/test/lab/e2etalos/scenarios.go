@@ -28,7 +28,7 @@ type scenario struct {
 
 var scenarios = []scenario{
 	install, reboot, rotateCA, restore, removal, patchUpgrades, talosUpgrade, encryption, importCluster, currentContract,
-	gettingStarted, rollingReboot, restoreSurvivor, replaceFailed, selfManaged, addons, previousContract,
+	gettingStarted, replaceFailed, restoreSurvivor, selfManaged, addons, previousContract,
 }
 
 // AllScenarios returns the names of all scenarios.

@@ -162,8 +162,8 @@ func (c *selfManagedCluster) hasReadyPod(ctx context.Context) error {
 	if err := c.kube.List(ctx, pods, client.InNamespace(crossplane.Namespace)); err != nil {
 		return err
 	}
-	for i := range pods.Items {
-		if probe.Serves(&pods.Items[i]) && strings.HasPrefix(pods.Items[i].Status.PodIP, "10.244.") {
+	for _, pod := range pods.Items {
+		if pod.Labels["pkg.crossplane.io/function"] == "" && probe.Serves(&pod) && strings.HasPrefix(pod.Status.PodIP, "10.244.") {
 			output, err := c.query(ctx, "kubectl get pods -o wide --namespace "+crossplane.Namespace)
 			probe.Printf(c.out, "%s", output)
 			return err

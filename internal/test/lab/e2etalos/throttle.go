@@ -5,15 +5,10 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/siderolabs/talos/pkg/machinery/constants"
-	coordinationv1 "k8s.io/api/coordination/v1"
-	"k8s.io/utils/ptr"
-	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/maesh/provider-ichor/internal/test/lab"
 	"github.com/maesh/provider-ichor/internal/test/lab/guest"
@@ -32,14 +27,14 @@ func (s *suite) throttled(step func(context.Context) error) func(context.Context
 	return alongside(step, func(ctx context.Context) error { return suspendPeriodically(ctx, s.lab.ProviderPID()) })
 }
 
-// yielding returns a step during which the selected machine has a low priority while its etcd is down. A booting machine would otherwise
-// take so much CPU time from the two running voters that they lose quorum. Afterward, it needs an equal share to become healthy.
-func (s *suite) yielding(selects func(context.Context, *guest.Machine) bool, step func(context.Context) error) func(context.Context) error {
+// yielding returns a step during which a machine has a low priority while its etcd is down. A booting machine would otherwise take so
+// much CPU time from the two running voters that they lose quorum. Afterward, it needs an equal share to become healthy.
+func yielding(g *guest.Machine, step func(context.Context) error) func(context.Context) error {
 	return alongside(step, func(ctx context.Context) (err error) {
 		for err == nil && lab.Pause(ctx, pollInterval) == nil {
-			err = forEach(s.network.Machines, func(g *guest.Machine) error { return g.SetYielding(selects(ctx, g) && !runsEtcd(ctx, g)) })
+			err = g.SetYielding(!runsEtcd(ctx, g))
 		}
-		return errors.Join(err, forEach(s.network.Machines, func(g *guest.Machine) error { return g.SetYielding(false) }))
+		return errors.Join(err, g.SetYielding(false))
 	})
 }
 
@@ -47,19 +42,6 @@ func runsEtcd(ctx context.Context, g *guest.Machine) bool {
 	dialer := net.Dialer{Timeout: 3 * time.Second}
 	conn, err := dialer.DialContext(ctx, "tcp", netip.AddrPortFrom(g.Address, constants.EtcdClientPort).String())
 	return err == nil && conn.Close() == nil
-}
-
-func (s *suite) isSpare(_ context.Context, g *guest.Machine) bool { return g == s.spare() }
-
-// holdsLock reads the Lease, because the status of the cluster is late while the provider is throttled.
-func (s *suite) holdsLock(ctx context.Context, g *guest.Machine) bool {
-	m, leases := s.member(g), &coordinationv1.LeaseList{}
-	if s.kube.Get(ctx, client.ObjectKeyFromObject(m), m) != nil || s.kube.List(ctx, leases, client.InNamespace(s.namespace)) != nil {
-		return false
-	}
-	return slices.ContainsFunc(leases.Items, func(l coordinationv1.Lease) bool {
-		return strings.HasSuffix(ptr.Deref(l.Spec.HolderIdentity, ""), "/"+string(m.UID))
-	})
 }
 
 // alongside returns a step that runs background until step has ended.
