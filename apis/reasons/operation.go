@@ -36,7 +36,7 @@ const (
 	SnapshotUnusable = "SnapshotUnusable"
 	// NotConfirmed means that an operation which destroys data waits until you set spec.confirm.
 	NotConfirmed = "NotConfirmed"
-	// NotCancelable means that a CA rotation has started, so it can be neither canceled nor deleted.
+	// NotCancelable means that a CA rotation is past phase Accept, so it can be neither canceled nor deleted.
 	NotCancelable = "NotCancelable"
 	// NotAcknowledged means that spec.restore.clusterID does not match the ID of the cluster.
 	NotAcknowledged = "NotAcknowledged"
