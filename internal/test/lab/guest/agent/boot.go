@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// timeSlice is two timer ticks. A woken process waits for the slices of all busy ones, and most health checks of Talos allow 500 ms.
-const timeSlice = 8 * time.Millisecond
+// timeSlice is long, because a busy guest with slices of 8 ms spends more than half of its time in the kernel.
+const timeSlice = 30 * time.Millisecond
 
 // boot loads the kernel modules of the initramfs and replaces this process with Talos's init.
 func boot() error {
