@@ -28,14 +28,16 @@ func (h *Hints) Delay(age time.Duration) time.Duration {
 	if !IsRecent(age) || !h.transitions.Allow() {
 		return h.interval
 	}
-	return min(delayAt(age), h.interval)
+	return h.delayAt(age)
 }
 
-func delayAt(age time.Duration) time.Duration {
+// delayAt grows with an interval above the default. Such an interval is meant for slow machines, which frequent queries would overload.
+func (h *Hints) delayAt(age time.Duration) time.Duration {
+	delay := lateDelay
 	if age < earlyPeriod {
-		return earlyDelay
+		delay = earlyDelay
 	}
-	return lateDelay
+	return min(time.Duration(float64(delay)*max(1, h.interval.Seconds()/Interval.Seconds())), h.interval)
 }
 
 // Shorten requests an earlier requeue of an object whose transition has the given age. It never extends a hint, and has no effect if the
@@ -43,7 +45,7 @@ func delayAt(age time.Duration) time.Duration {
 func (h *Hints) Shorten(nn types.NamespacedName, age time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if hint, ok := h.delays[nn]; IsRecent(age) && (!ok || delayAt(age) < hint) && h.transitions.Allow() {
-		h.delays[nn] = min(delayAt(age), h.interval)
+	if hint, ok := h.delays[nn]; IsRecent(age) && (!ok || h.delayAt(age) < hint) && h.transitions.Allow() {
+		h.delays[nn] = h.delayAt(age)
 	}
 }
