@@ -52,7 +52,7 @@ const (
 	helpPoll = "Interval at which clusters, inventories and machines are polled. Idle clusters are only probed at this " +
 		"interval. They and their watched machines are polled 30 times less often."
 	helpWait = "Interval at which a waiting removal, change or reboot is checked again. Try mode lasts 20 intervals, so a short " +
-		"interval can revert a valid change. A longer interval also reduces the queries to starting machines."
+		"interval can revert a valid change."
 	helpPollStateMetric = "Interval at which the managed resource state metrics are updated."
 	helpReconcileRate   = "Maximum reconciles per second, and maximum concurrent reconciles per controller. By default, the rate " +
 		"is unlimited, and a controller runs up to 500 reconciles. One namespace gets a fifth of them for each priority."

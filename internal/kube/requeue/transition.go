@@ -28,16 +28,14 @@ func (h *Hints) Delay(age time.Duration) time.Duration {
 	if !IsRecent(age) || !h.transitions.Allow() {
 		return h.interval
 	}
-	return h.delayAt(age)
+	return min(delayAt(age), h.interval)
 }
 
-// delayAt grows with an interval above the default. Such an interval is meant for slow machines, which frequent queries would overload.
-func (h *Hints) delayAt(age time.Duration) time.Duration {
-	delay := lateDelay
+func delayAt(age time.Duration) time.Duration {
 	if age < earlyPeriod {
-		delay = earlyDelay
+		return earlyDelay
 	}
-	return min(time.Duration(float64(delay)*max(1, h.interval.Seconds()/Interval.Seconds())), h.interval)
+	return lateDelay
 }
 
 // Shorten requests an earlier requeue of an object whose transition has the given age. It never extends a hint, and has no effect if the
@@ -45,7 +43,7 @@ func (h *Hints) delayAt(age time.Duration) time.Duration {
 func (h *Hints) Shorten(nn types.NamespacedName, age time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if hint, ok := h.delays[nn]; IsRecent(age) && (!ok || h.delayAt(age) < hint) && h.transitions.Allow() {
-		h.delays[nn] = h.delayAt(age)
+	if hint, ok := h.delays[nn]; IsRecent(age) && (!ok || delayAt(age) < hint) && h.transitions.Allow() {
+		h.delays[nn] = min(delayAt(age), h.interval)
 	}
 }

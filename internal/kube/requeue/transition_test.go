@@ -24,18 +24,6 @@ func TestShorten(t *testing.T) {
 	}
 }
 
-func TestTransitionsFollowALongInterval(t *testing.T) {
-	for interval, want := range map[time.Duration]time.Duration{
-		time.Second: time.Second, Interval: 2 * time.Second, time.Minute: 8 * time.Second,
-	} {
-		h := NewHints(interval)
-		h.Shorten(types.NamespacedName{}, 0)
-		if got, _ := h.take(types.NamespacedName{}); got != want || h.Delay(0) != want {
-			t.Errorf("with the interval %s, the hint is %s and the delay is %s, want %s", interval, got, h.Delay(0), want)
-		}
-	}
-}
-
 func TestShortenIsRateLimited(t *testing.T) {
 	const objects = 5000
 	h, shortened := NewHints(0), 0

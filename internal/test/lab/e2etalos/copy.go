@@ -30,7 +30,6 @@ type storedCluster struct {
 	name         string
 	profile      profile
 	usesHostEtcd bool
-	providerEnv  []string
 	// The first size guests are installed. The others stay off until a scenario needs them.
 	guests []guest.Spec
 	size   int
@@ -48,10 +47,8 @@ var pair = storedCluster{
 // trio is the cluster of Getting started. Three emulated control planes with Talos 1.14 do not become healthy on two cores.
 var trio = storedCluster{
 	name: "trio", profile: previousMinor, usesHostEtcd: true, size: controlPlanes,
-	// With the default interval, the provider queries starting machines every two seconds, and etcd then fails its health checks.
-	providerEnv: []string{"PROVIDER_ICHOR_WAIT=1m"},
-	guests:      []guest.Spec{{PreviousMinor: true}, {PreviousMinor: true}, {PreviousMinor: true}, {PreviousMinor: true, StaticAddress: true}},
-	create:      (*suite).creationChecks,
+	guests: []guest.Spec{{PreviousMinor: true}, {PreviousMinor: true}, {PreviousMinor: true}, {PreviousMinor: true, StaticAddress: true}},
+	create: (*suite).creationChecks,
 	// Three simultaneous boots overload the host for minutes, and a measurement must not include that time.
 	settle: func(s *suite) func(context.Context) error {
 		return s.throttled(steps(s.healthyControlPlanes(), s.eventually(bootLimit, s.allAPIServersAreReady, s.onAll(hasStayedHealthy))))
@@ -61,7 +58,7 @@ var trio = storedCluster{
 // uninstalled completes a scenario that has the machines of the cluster, with empty disks.
 func (c storedCluster) uninstalled(sc scenario) scenario {
 	checks := sc.checks
-	sc.profile, sc.guests, sc.usesHostEtcd, sc.providerEnv = c.profile, c.guests, c.usesHostEtcd, c.providerEnv
+	sc.profile, sc.guests, sc.usesHostEtcd = c.profile, c.guests, c.usesHostEtcd
 	sc.checks = func(s *suite) []probe.Check {
 		s.guests = s.guests[:c.size]
 		return checks(s)

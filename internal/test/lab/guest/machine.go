@@ -192,9 +192,8 @@ func (m *Machine) qemuArgs(installed, kvm bool) []string {
 	if kvm {
 		args = append(args, "-accel", "kvm", "-cpu", "host")
 	} else {
-		// Talos needs x86-64-v2. A smaller translation cache overflows before the kubelet starts. The SHA instructions verify images three
-		// times as fast. Go uses them only together with AVX, which needs the CPUID leaf 13.
-		args = append(args, "-accel", "tcg,tb-size=1536", "-cpu", "Westmere,level=13,+xsave,+xsaveopt,+avx,+sha-ni")
+		// Talos needs x86-64-v2. A smaller translation cache overflows before the kubelet starts.
+		args = append(args, "-accel", "tcg,tb-size=1536", "-cpu", "Westmere")
 	}
 	if !installed {
 		args = append(args, "-no-reboot", "-kernel", a.Kernel, "-initrd", a.Initramfs[m.Medium], "-append", a.Cmdline+" "+DirectBootArgument)

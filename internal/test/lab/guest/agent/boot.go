@@ -14,7 +14,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// timeSlice is long, because a busy guest with slices of 8 ms spends more than half of its time in the kernel.
 const timeSlice = 30 * time.Millisecond
 
 // boot loads the kernel modules of the initramfs and replaces this process with Talos's init.
